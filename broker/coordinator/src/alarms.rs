@@ -1,21 +1,21 @@
 //! The alarms of groups as timers of the world, which identifies them by small numbers.
 
 use tribunal_common::DynIo;
-use tribunal_contract::{Effects, SortedMap, Span, TimerId};
+use tribunal_contract::{Effects, IndexedMap, SortedMap, Span, TimerId};
 
 use crate::tenant::Tenant;
 
 /// The alarms that are set. A number is reused after its alarm is over.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Alarms<T: Tenant> {
-    numbers: SortedMap<(i32, T::Alarm), u32>,
+    numbers: IndexedMap<(i32, T::Alarm), u32>,
     alarms: SortedMap<u32, (i32, T::Alarm)>,
     free: Vec<u32>,
 }
 
 impl<T: Tenant> Default for Alarms<T> {
     fn default() -> Alarms<T> {
-        Alarms { numbers: SortedMap::new(), alarms: SortedMap::new(), free: Vec::new() }
+        Alarms { numbers: IndexedMap::new(), alarms: SortedMap::new(), free: Vec::new() }
     }
 }
 

@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{DynIo, Fx, Io, Obs, erase, planted};
-use tribunal_contract::{Disk, Effects, SortedMap, Span, TimerId};
+use tribunal_contract::{Disk, Effects, IndexedMap, Span, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Str};
 use tribunal_replica::{Notices, Replicas};
 
 use crate::alarms::Alarms;
 use crate::partition_of;
 use crate::shard::{Parked, Phase, Shard};
-use crate::tenant::{Steps, Tenant};
+use crate::tenant::{At, Steps, Tenant};
 
 /// The number of bytes of a log that are read in one step.
 const LOAD_BYTES: usize = 1 << 20;
@@ -21,7 +21,7 @@ const READ_AGAIN: Span = Span::from_secs(1);
 /// leads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Runtime<T: Tenant> {
-    pub(crate) shards: SortedMap<i32, Shard<T>>,
+    pub(crate) shards: IndexedMap<i32, Shard<T>>,
     alarms: Alarms<T>,
     pub(crate) shared: T::Shared,
     expires: bool,
@@ -29,7 +29,7 @@ pub struct Runtime<T: Tenant> {
 
 impl<T: Tenant> Default for Runtime<T> {
     fn default() -> Runtime<T> {
-        Runtime { shards: SortedMap::new(), alarms: Alarms::default(), shared: Default::default(), expires: false }
+        Runtime { shards: IndexedMap::new(), alarms: Alarms::default(), shared: Default::default(), expires: false }
     }
 }
 
@@ -59,6 +59,11 @@ impl<T: Tenant> Runtime<T> {
     /// The state of a partition, if this broker coordinates it now. For invariants and reports.
     pub fn state(&self, partition: i32) -> Option<&T> {
         self.shards.get(&partition).filter(|shard| shard.phase == Phase::Serving).map(|shard| &shard.state)
+    }
+
+    /// The identity and the state of each partition that this broker coordinates now, ascending. For invariants.
+    pub fn states(&self) -> impl Iterator<Item = (At, &T)> {
+        self.shards.values().filter(|shard| shard.phase == Phase::Serving).map(|shard| (shard.at(), &shard.state))
     }
 
     /// The partition whose shard serves a group or a transactional id.
@@ -203,37 +208,39 @@ impl<T: Tenant> Runtime<T> {
 
     /// Performs the outputs of a step of a shard's state, and of the steps that follow from it.
     pub(crate) fn perform(&mut self, partition: i32, steps: Steps<T>, replicas: &mut Replicas, io: &mut DynIo<'_>) {
-        let mut queue = VecDeque::from([steps]);
+        self.emit(partition, steps, replicas, io);
         loop {
-            while let Some(steps) = queue.pop_front() {
-                for observed in steps.observed {
-                    io.fx.observe(observed);
-                }
-                for (alarm, after) in steps.alarms {
-                    self.alarms.set(partition, alarm, after, io);
-                }
-                for (ticket, reply) in steps.replies {
-                    T::deliver(&mut self.shared, ticket, reply, replicas, io);
-                }
-                for (batch, then) in steps.writes {
-                    queue.extend(self.write(partition, batch, then, replicas, io));
-                }
-            }
             let Some(shard) = self.shards.get_mut(&partition) else { return };
             shard.state.report_safer_paths(io.fx);
+            if shard.parked.is_empty() {
+                return io.fx.cancel_timer(TimerId { class: T::TIMERS.write, index: partition as u32 });
+            }
             let committed = high_watermark(shard, replicas);
-            if shard.parked.front().is_none_or(|parked| parked.required > committed) {
-                break;
-            }
-            if let Some(parked) = shard.parked.pop_front() {
-                let mut steps = shard.state.committed(parked.then, shard.at(), &mut self.shared, io);
-                steps.observed.iter_mut().for_each(|observed| place(observed, parked.required));
-                queue.push_back(steps);
-            }
+            let Some(parked) = shard.parked.pop_front_if(|parked| parked.required <= committed) else { return };
+            let mut steps = shard.state.committed(parked.then, shard.at(), &mut self.shared, io);
+            steps.observed.iter_mut().for_each(|observed| place(observed, parked.required));
+            self.emit(partition, steps, replicas, io);
         }
-        let waits = self.shards.get(&partition).is_some_and(|shard| !shard.parked.is_empty());
-        if !waits {
-            io.fx.cancel_timer(TimerId { class: T::TIMERS.write, index: partition as u32 });
+    }
+
+    /// Performs the outputs of a step, and then those that handle the refusal of its writes.
+    fn emit(&mut self, partition: i32, first: Steps<T>, replicas: &mut Replicas, io: &mut DynIo<'_>) {
+        let mut refusals = VecDeque::new();
+        let mut next = Some(first);
+        while let Some(steps) = next {
+            for observed in steps.observed {
+                io.fx.observe(observed);
+            }
+            for (alarm, after) in steps.alarms {
+                self.alarms.set(partition, alarm, after, io);
+            }
+            for (ticket, reply) in steps.replies {
+                T::deliver(&mut self.shared, ticket, reply, replicas, io);
+            }
+            for (batch, then) in steps.writes {
+                refusals.extend(self.write(partition, batch, then, replicas, io));
+            }
+            next = refusals.pop_front();
         }
     }
 

@@ -98,7 +98,7 @@ impl Groups {
             .flat_map(|(topic, partitions)| partitions.keys().map(|partition| (topic.clone(), *partition)))
             .collect();
         let unstable: Vec<(Str, i32)> =
-            self.unstable_of(&id).filter(|place| offsets.binary_search(place).is_err()).collect();
+            self.open.unstable_of(&id).filter(|place| offsets.binary_search(place).is_err()).collect();
         let offsets = [offsets, unstable].concat();
         let of_group = match consumers {
             Some(group) => group.tombstones(&id),
@@ -142,7 +142,7 @@ impl Groups {
                 let index = partition.partition_index;
                 let known = group.and_then(|group| group.offsets.get(&name));
                 let known = known.is_some_and(|partitions| partitions.contains_key(&index))
-                    || self.is_unstable(&id, &name, index);
+                    || self.open.is_unstable(&id, &name, index);
                 if known && !in_use {
                     offsets.push((name.clone(), index));
                 }

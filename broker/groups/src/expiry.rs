@@ -21,7 +21,7 @@ impl Groups {
             let consumers = self.consumers.get(id);
             let mut offsets = Vec::new();
             // What an open transaction may change is in use.
-            let mut kept = self.unstable_of(id).count();
+            let mut kept = self.open.unstable_of(id).count();
             let (of_classic, of_consumers) = (group.subscribes_to(), consumers.map(|group| group.subscribes_to()));
             for (topic, partitions) in &group.offsets {
                 for (partition, offset) in partitions {
@@ -31,7 +31,7 @@ impl Groups {
                         Some(_) => is_over(offset.committed_ms, cx),
                         None => has_expired(group, || group.of_consumers() && !of_classic(topic), offset, cx),
                     };
-                    match expired && !self.is_unstable(id, topic, *partition) {
+                    match expired && !self.open.is_unstable(id, topic, *partition) {
                         true => offsets.push((topic.clone(), *partition)),
                         false => kept += 1,
                     }
@@ -69,7 +69,7 @@ impl Groups {
                     }
                 }
             }
-            let of_topic = self.open.values().flat_map(SortedMap::keys).filter(|(_, of, _)| of == topic);
+            let of_topic = self.open.iter().map(|(_, place, _)| place).filter(|(_, of, _)| of == topic);
             for (id, _, partition) in of_topic {
                 gone.entry(id).or_default().insert((topic.clone(), *partition));
             }

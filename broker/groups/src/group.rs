@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tribunal_common::GroupMember;
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::{SharedMap, SortedMap, SortedSet};
 use tribunal_protocol::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
 use tribunal_protocol::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::consumer_protocol;
 use crate::member::Member;
-use crate::offsets::Offset;
+use crate::members::Members;
+use crate::offsets::Offsets;
 
 /// The state of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,7 +40,7 @@ impl State {
     }
 }
 
-/// A consumer group.
+/// A consumer group. Its copies share their members and offsets, so a copy costs little.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Group {
     /// The group's state.
@@ -60,23 +61,23 @@ pub struct Group {
     pub protocol: Option<Str>,
     /// The id of the member that computes the assignment. `None` if there is none.
     pub leader: Option<Str>,
-    /// The members by member id. In boxes, because a map with one entry has room for eleven.
-    pub members: BTreeMap<Str, Box<Member>>,
+    /// The members by member id.
+    pub members: Members,
     /// The static members: member ids by instance id.
-    pub(crate) instances: BTreeMap<Str, Str>,
+    pub(crate) instances: SharedMap<Str, Str>,
     /// The member ids that were given out and whose clients have not joined yet (KIP-394).
-    pub(crate) pending: BTreeSet<Str>,
+    pub(crate) pending: SharedMap<Str, ()>,
     /// The ids of members that have not asked for their assignment yet.
-    pub(crate) unsynced: BTreeSet<Str>,
+    pub(crate) unsynced: SharedMap<Str, ()>,
     /// The number of assignments of this generation that the leader has sent and that are not committed yet.
     pub(crate) assigning: u32,
     /// The committed offsets by topic and partition.
-    pub offsets: BTreeMap<Str, BTreeMap<i32, Offset>>,
+    pub offsets: Offsets,
 }
 
 impl Group {
     /// The member ids that were handed out and have not joined yet.
-    pub fn pending(&self) -> &BTreeSet<Str> {
+    pub fn pending(&self) -> &SharedMap<Str, ()> {
         &self.pending
     }
 
@@ -91,12 +92,12 @@ impl Group {
             protocol_type: None,
             protocol: None,
             leader: None,
-            members: BTreeMap::new(),
-            instances: BTreeMap::new(),
-            pending: BTreeSet::new(),
-            unsynced: BTreeSet::new(),
+            members: Members::default(),
+            instances: SharedMap::new(),
+            pending: SharedMap::new(),
+            unsynced: SharedMap::new(),
             assigning: 0,
-            offsets: BTreeMap::new(),
+            offsets: SharedMap::new(),
         }
     }
 
@@ -110,13 +111,9 @@ impl Group {
         self.leader.as_ref() == Some(member)
     }
 
-    /// The number of members whose JoinGroup waits.
-    pub(crate) fn joined(&self) -> usize {
-        self.members.values().filter(|member| member.joining.is_some()).count()
-    }
 
     pub(crate) fn all_joined(&self) -> bool {
-        self.pending.is_empty() && self.members.values().all(|member| member.joining.is_some())
+        self.pending.is_empty() && self.members.joining() == self.members.len()
     }
 
     /// The longest time that a rebalance waits for a member, in milliseconds.
@@ -136,7 +133,7 @@ impl Group {
             self.instances.insert(instance.clone(), member.id.clone());
         }
         self.pending.remove(&member.id);
-        self.members.insert(member.id.clone(), Box::new(member));
+        self.members.insert(member);
     }
 
     /// Removes a member, or a member id that was given out. If it was the leader, another member becomes leader.
@@ -152,7 +149,7 @@ impl Group {
         if self.is_leader(id) {
             self.leader = self.members.keys().next().cloned();
         }
-        removed.map(|member| *member)
+        removed
     }
 
     /// Whether a member with these protocols can join.
@@ -161,7 +158,7 @@ impl Group {
             return !protocol_type.is_empty() && names.next().is_some();
         }
         self.protocol_type.as_ref() == Some(protocol_type)
-            && names.any(|name| self.members.values().all(|member| member.supports(name)))
+            && names.any(|name| self.members.all_support(name))
     }
 
     /// Checks that the request comes from a member, and that its instance id, if any, belongs to that member.
@@ -181,7 +178,7 @@ impl Group {
         let mut votes: SortedMap<&Str, usize> = SortedMap::new();
         for member in self.members.values() {
             let choice =
-                member.protocols.iter().find(|(name, _)| self.members.values().all(|other| other.supports(name)));
+                member.protocols.iter().find(|(name, _)| self.members.all_support(name));
             if let Some((name, _)) = choice {
                 *votes.entry(name).or_default() += 1;
             }
@@ -274,7 +271,7 @@ impl Group {
         let subscription = protocol.and_then(|protocol| consumer_protocol::subscription(&member.metadata(protocol)));
         let mut revoked: SortedSet<_> = subscription.into_iter().flat_map(|subscription| subscription.owned).collect();
         // The member itself comes first: it has mostly kept everything.
-        for owner in std::iter::once(member).chain(self.members.values().map(|other| &**other)) {
+        for owner in std::iter::once(member).chain(self.members.values()) {
             if revoked.is_empty() {
                 break;
             }
@@ -299,8 +296,8 @@ impl Group {
         };
         self.members
             .values()
-            .filter(|member| !(member.is_absent && self.unsynced.contains(&member.id)))
-            .map(|member| as_owner(member))
+            .filter(|member| !(member.is_absent && self.unsynced.contains_key(&member.id)))
+            .map(as_owner)
             .collect()
     }
 }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, GroupDefaults, Obs, SaferPath, SaferPaths, planted};
-use tribunal_contract::{Caller, SortedMap, SortedSet};
+use tribunal_contract::{Caller, SharedMap, SortedSet};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::consumer::{Classic, ConsumerGroup, Topics};
 use crate::group::{Group, State};
+use crate::open_offsets::OpenOffsets;
 use crate::out::{Alarm, Out, Reply, Then};
-use crate::transactional::Open;
+
 
 /// The time limits of a group of the consumer protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -55,9 +56,9 @@ impl Context<'_> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Groups {
     /// The groups of the classic protocol, and the committed offsets of all groups.
-    pub(crate) groups: SortedMap<Str, Group>,
+    pub(crate) groups: SharedMap<Str, Group>,
     /// The groups of the consumer protocol.
-    pub(crate) consumers: SortedMap<Str, Arc<ConsumerGroup>>,
+    pub(crate) consumers: SharedMap<Str, Arc<ConsumerGroup>>,
     /// The prefix of every member id. No other coordinator gives out ids with this prefix.
     prefix: Str,
     /// The number of member ids given out so far.
@@ -67,9 +68,7 @@ pub struct Groups {
     /// The groups whose return to the classic protocol is not committed yet. Their rebalance begins once it is.
     pub(crate) downgrading: SortedSet<Str>,
     /// The offsets of open transactions.
-    pub(crate) open: Open,
-    /// How many offsets were ever pending.
-    pub(crate) pending_count: u64,
+    pub(crate) open: OpenOffsets,
     pub(crate) safer: SaferPaths,
     /// The paths that count only if this coordinator ends without committing another record.
     pub(crate) safer_if_deposed: SaferPaths,
@@ -80,14 +79,13 @@ impl Groups {
     /// partitions and between epochs.
     pub fn new(prefix: Str) -> Groups {
         Groups {
-            groups: SortedMap::new(),
-            consumers: SortedMap::new(),
+            groups: SharedMap::new(),
+            consumers: SharedMap::new(),
             prefix,
             given: 0,
             uncommitted: 0,
             downgrading: SortedSet::new(),
-            open: Open::new(),
-            pending_count: 0,
+            open: OpenOffsets::default(),
             safer: SaferPaths::default(),
             safer_if_deposed: SaferPaths::default(),
         }
@@ -121,6 +119,16 @@ impl Groups {
     /// All groups, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = (&Str, &Group)> {
         self.groups.iter()
+    }
+
+    /// The groups of [`Groups::iter`], as a map that a check can keep a copy of.
+    pub fn classic_by_id(&self) -> &SharedMap<Str, Group> {
+        &self.groups
+    }
+
+    /// The groups of [`Groups::consumer_groups`], as a map that a check can keep a copy of.
+    pub fn consumers_by_id(&self) -> &SharedMap<Str, Arc<ConsumerGroup>> {
+        &self.consumers
     }
 
     /// The group id and the member id of every static member of a group of the classic protocol.
@@ -162,12 +170,12 @@ impl Groups {
             Then::Commit { group, offsets, .. } => {
                 self.store(group, offsets);
                 for (topic, partition, _) in offsets {
-                    self.supersede_all(group, topic, *partition);
+                    self.open.supersede_all(group, topic, *partition);
                 }
             }
             Then::TransactionalCommit { group, producer, offsets, .. } => {
                 for (topic, partition, offset) in offsets {
-                    self.keep(producer.0, group, topic, *partition, offset.clone());
+                    self.open.keep(producer.0, group, topic, *partition, offset.clone());
                 }
             }
             Then::Remove { group, offsets, whole, .. } => self.unstore(group, offsets, *whole),
@@ -269,13 +277,14 @@ impl Groups {
     /// Ends this coordinator. Every waiting request is answered with `error`.
     pub fn unload(&mut self, error: ErrorCode, out: &mut Out) {
         self.safer.merge(self.safer_if_deposed);
-        for (id, group) in &mut self.groups {
-            for member in group.members.values_mut() {
+        let ids: Vec<Str> = self.groups.keys().cloned().collect();
+        for (id, group) in ids.iter().zip(self.groups.values_mut()) {
+            group.members.update_all(|member| {
                 crate::rebalance::answer_join(member, error, out);
                 crate::rebalance::answer_sync(member, error, out);
                 out.cancel(Alarm::Session { group: id.clone(), member: member.id.clone() });
-            }
-            for member in &group.pending {
+            });
+            for member in group.pending.keys() {
                 out.cancel(Alarm::Session { group: id.clone(), member: member.clone() });
             }
             out.cancel(Alarm::Join { group: id.clone() });

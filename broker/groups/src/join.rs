@@ -46,7 +46,7 @@ impl Groups {
         if !is_unknown && !self.groups.contains_key(&id) {
             return refuse(ErrorCode::UnknownMemberId, &request.member_id, out);
         }
-        let group = self.groups.entry(id.clone()).or_insert_with(|| Group::new(cx.now_ms));
+        let group = self.groups.get_or_insert_with(&id, || Group::new(cx.now_ms));
         if !has_room(group, &request, cx) {
             let member = request.member_id.clone();
             let was_member = group.members.contains_key(&member);
@@ -73,7 +73,7 @@ impl Groups {
             return match group.instances.get(instance).cloned() {
                 Some(old) if planted!(cx.bugs, Kafka8500) && group.state != State::Stable => {
                     // Both processes have this member id from now on, and neither is fenced.
-                    group.members.get_mut(&old).and_then(|member| member.joining.take());
+                    group.members.update(&old, |member| member.joining = None);
                     self.join_again(ticket, id, JoinGroupRequest { member_id: old, ..request }, cx, out)
                 }
                 Some(old) => self.replace(ticket, version, (id, old, member_id), &request, cx, out),
@@ -83,7 +83,7 @@ impl Groups {
         if version < MEMBER_ID_SINCE {
             return self.add_member(ticket, id, member_id, &request, cx, out);
         }
-        group.pending.insert(member_id.clone());
+        group.pending.insert(member_id.clone(), ());
         out.set(Alarm::Session { group: id, member: member_id.clone() }, request.session_timeout_ms);
         refuse(ErrorCode::MemberIdRequired, &member_id, out);
     }
@@ -92,7 +92,7 @@ impl Groups {
     fn join_again(&mut self, ticket: Ticket, id: Str, request: JoinGroupRequest, cx: Context<'_>, out: &mut Out) {
         let Some(group) = self.groups.get_mut(&id) else { return };
         let member_id = request.member_id.clone();
-        if group.pending.contains(&member_id) && request.group_instance_id.is_none() {
+        if group.pending.contains_key(&member_id) && request.group_instance_id.is_none() {
             return self.add_member(ticket, id, member_id, &request, cx, out);
         }
         if let Err(error) = group.check_member(&member_id, request.group_instance_id.as_ref()) {
@@ -198,7 +198,7 @@ impl Groups {
             }
             State::CompletingRebalance if planted!(cx.bugs, Kafka9801) => {
                 let response = group.join_response(&new_id);
-                if let Some(ticket) = group.members.get_mut(&new_id).and_then(|member| member.joining.take()) {
+                if let Some(ticket) = group.members.update(&new_id, |member| member.joining.take()).flatten() {
                     out.reply(ticket, Reply::Join(response));
                 }
             }
@@ -238,12 +238,13 @@ impl Groups {
             response.members.clear();
             response.leader = leader.unwrap_or_default();
         }
-        let Some(member) = group.members.get_mut(new_id) else { return };
-        if let Some(ticket) = member.joining.take() {
-            out.reply(ticket, Reply::Join(response));
-        }
-        // Its session may have ended without effect while its request waited.
-        heard_of(id, member, out);
+        group.members.update(new_id, |member| {
+            if let Some(ticket) = member.joining.take() {
+                out.reply(ticket, Reply::Join(response));
+            }
+            // Its session may have ended without effect while its request waited.
+            heard_of(id, member, out);
+        });
     }
 
     /// Handles a failure to write a static member's new id: the member is restored.
@@ -270,7 +271,7 @@ impl Groups {
 
 /// Takes over the contents of a member's request.
 fn update(group: &mut Group, member_id: &Str, ticket: Ticket, request: &JoinGroupRequest, out: &mut Out) {
-    let Some(member) = group.members.get_mut(member_id) else { return };
+    group.members.update(member_id, |member| {
     // An earlier request of the member waits on a connection that the client has given up.
     answer_join(member, ErrorCode::UnknownMemberId, out);
     answer_sync(member, ErrorCode::RebalanceInProgress, out);
@@ -278,6 +279,7 @@ fn update(group: &mut Group, member_id: &Str, ticket: Ticket, request: &JoinGrou
     member.session_timeout_ms = request.session_timeout_ms;
     member.rebalance_timeout_ms = rebalance_timeout(request);
     member.joining = Some(ticket);
+});
 }
 
 /// Version 0 has no rebalance timeout. The session timeout serves for both.
@@ -295,11 +297,10 @@ fn has_room(group: &Group, request: &JoinGroupRequest, cx: Context<'_>) -> bool 
     let known = group.members.get(member);
     let room = match group.state {
         State::Empty => true,
-        State::PreparingRebalance => known.is_some_and(|member| member.joining.is_some()) || group.joined() < max,
+        State::PreparingRebalance => known.is_some_and(|member| member.joining.is_some()) || group.members.joining() < max,
         State::CompletingRebalance | State::Stable => known.is_some() || group.members.len() < max,
     };
     let new: usize = request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len()).sum();
-    let others = group.members.values().filter(|other| other.id != *member);
-    let said: usize = others.map(|other| other.weight()).sum();
-    room && (!member.is_empty() || group.pending.len() < MAX_PENDING) && new + said <= MAX_METADATA
+    let said_by_others = group.members.weight() - known.map_or(0, Member::weight);
+    room && (!member.is_empty() || group.pending.len() < MAX_PENDING) && new + said_by_others <= MAX_METADATA
 }

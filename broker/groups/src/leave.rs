@@ -42,7 +42,7 @@ impl Groups {
         } else {
             leaving.member_id.clone()
         };
-        if group.pending.remove(&member) {
+        if group.pending.remove(&member).is_some() {
             out.cancel(Alarm::Session { group: id.clone(), member });
             return Ok(());
         }

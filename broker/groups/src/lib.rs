@@ -6,12 +6,12 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | a group, its members and states | `group.rs`, `member.rs` |
+//! | a group, its members and states | `group.rs`, `members.rs`, `member.rs` |
 //! | inputs and outputs | `out.rs`, `groups.rs` |
 //! | JoinGroup; the phases of a rebalance | `join.rs`, `rebalance.rs` |
 //! | SyncGroup, Heartbeat, LeaveGroup | `sync.rs`, `leave.rs` |
 //! | OffsetCommit, OffsetFetch, OffsetDelete, expiry | `offsets.rs`, `expiry.rs` |
-//! | TxnOffsetCommit, the offsets of open transactions | `transactional.rs` |
+//! | TxnOffsetCommit, the offsets of open transactions | `transactional.rs`, `open_offsets.rs` |
 //! | DescribeGroups, ListGroups, DeleteGroups | `admin.rs` |
 //! | the consumer protocol (KIP-848) | `consumer/mod.rs` |
 //! | reading the log | `replay.rs` |
@@ -29,7 +29,9 @@ mod groups;
 mod join;
 mod leave;
 mod member;
+mod members;
 mod offsets;
+mod open_offsets;
 mod out;
 mod rebalance;
 mod replay;
@@ -43,7 +45,9 @@ pub use consumer::{
 pub use group::{Group, State};
 pub use groups::{Context, Groups, NO_TIMINGS, Timing, Timings};
 pub use member::Member;
-pub use offsets::{Offset, refuse_commit};
+pub use members::Members;
+pub use offsets::{Offset, Offsets, refuse_commit};
+pub use open_offsets::{GroupOpenOffsets, OpenOffset};
 pub use out::{Alarm, Out, Reply, Then, Write};
 pub use transactional::refuse_all;
 pub use tribunal_common::Ticket;

@@ -54,10 +54,6 @@ impl Member {
             .unwrap_or_default()
     }
 
-    /// Whether the member supports a protocol.
-    pub(crate) fn supports(&self, protocol: &Str) -> bool {
-        self.protocols.iter().any(|(name, _)| name == protocol)
-    }
 
     /// Whether a request has the same protocols in the same order with the same metadata.
     pub(crate) fn matches(&self, protocols: &[JoinGroupRequestProtocol]) -> bool {

@@ -1,8 +1,7 @@
 //! Committed offsets.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{Obs, SaferPath, Ticket, planted};
+use tribunal_contract::SharedMap;
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::messages::offset_commit_request::OffsetCommitRequest;
 use tribunal_protocol::messages::offset_commit_response::{
@@ -26,6 +25,9 @@ const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
 
 /// The first version of OffsetCommit for members of the consumer protocol.
 const MEMBER_EPOCH_SINCE: i16 = 9;
+
+/// The committed offsets of a group, by topic and partition.
+pub type Offsets = SharedMap<Str, SharedMap<i32, Offset>>;
 
 /// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -166,7 +168,7 @@ impl Groups {
             // A client that is not a member may commit for an unknown group, which is then created.
             return match generation {
                 ..0 => Ok(()),
-                _ if self.is_pending(id) => Err(ErrorCode::UnknownMemberId),
+                _ if self.open.has_group(id) => Err(ErrorCode::UnknownMemberId),
                 _ if version >= GROUP_ID_NOT_FOUND_SINCE => Err(ErrorCode::GroupIdNotFound),
                 _ => Err(ErrorCode::IllegalGeneration),
             };
@@ -192,18 +194,21 @@ impl Groups {
     }
 
     pub(crate) fn store(&mut self, id: &Str, offsets: &[(Str, i32, Offset)]) {
-        let group = self.groups.entry(id.clone()).or_insert_with(|| {
+        let group = self.groups.get_or_insert_with(id, || {
             let now_ms = offsets.first().map_or(0, |(.., offset)| offset.committed_ms);
             Group::new(now_ms)
         });
-        for (topic, partition, offset) in offsets {
-            group.offsets.entry(topic.clone()).or_default().insert(*partition, offset.clone());
+        for of_topic in offsets.chunk_by(|(one, ..), (next, ..)| one == next) {
+            let stored = group.offsets.get_or_insert_with(&of_topic[0].0, SharedMap::new);
+            for (_, partition, offset) in of_topic {
+                stored.insert(*partition, offset.clone());
+            }
         }
     }
 
     pub(crate) fn unstore(&mut self, id: &Str, offsets: &[(Str, i32)], whole: bool) {
         for (topic, partition) in offsets {
-            self.drop_pending(id, topic, *partition);
+            self.open.remove(id, topic, *partition);
         }
         if whole && self.consumers.get(id).is_some_and(|group| group.members.is_empty()) {
             self.consumers.remove(id);
@@ -268,7 +273,7 @@ impl Groups {
             let refused = OffsetFetchResponseGroup { group_id, topics: Vec::new(), error_code };
             return out.reply(ticket, Reply::Fetch(refused));
         }
-        let unstable = |topic: &Str, index| require_stable && self.is_unstable(&request.group_id, topic, index);
+        let unstable = |topic: &Str, index| require_stable && self.open.is_unstable(&request.group_id, topic, index);
         // Offsets of a deleted topic say nothing about its successor of the same name.
         let is_current = |topic: &Str, offset: &Offset| {
             let now = known_topics.find(topic);
@@ -338,11 +343,11 @@ fn undo_commit(response: &mut OffsetFetchResponseGroup, then: &Then) {
 }
 
 fn all(
-    offsets: &BTreeMap<Str, BTreeMap<i32, Offset>>,
+    offsets: &Offsets,
     is_current: impl Fn(&Str, &Offset) -> bool,
     unstable: impl Fn(&Str, i32) -> bool,
 ) -> Vec<OffsetFetchResponseTopics> {
-    let topic = |(name, partitions): (&Str, &BTreeMap<i32, Offset>)| OffsetFetchResponseTopics {
+    let topic = |(name, partitions): (&Str, &SharedMap<i32, Offset>)| OffsetFetchResponseTopics {
         name: name.clone(),
         topic_id: Uuid::ZERO,
         partitions: partitions

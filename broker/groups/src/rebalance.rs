@@ -50,13 +50,13 @@ impl Groups {
     pub(crate) fn prepare(&mut self, id: &Str, cx: Context<'_>, out: &mut Out) {
         let Some(group) = self.groups.get_mut(id) else { return };
         if group.state == State::CompletingRebalance {
-            for member in group.members.values_mut() {
+            group.members.update_all(|member| {
                 member.assignment.clear();
                 if member.syncing.is_some() {
                     heard_of(id, member, out);
                 }
                 answer_sync(member, ErrorCode::RebalanceInProgress, out);
-            }
+            });
         }
         group.unsynced.clear();
         out.cancel(Alarm::Sync { group: id.clone() });
@@ -129,14 +129,15 @@ impl Groups {
         let ids: Vec<Str> = group.members.keys().cloned().collect();
         for member_id in ids {
             let response = group.join_response(&member_id);
-            let Some(member) = group.members.get_mut(&member_id) else { continue };
-            member.is_new = false;
-            member.is_absent = member.joining.is_none();
-            if let Some(ticket) = member.joining.take() {
-                out.reply(ticket, Reply::Join(response));
-            }
-            heard_of(id, member, out);
-            group.unsynced.insert(member_id);
+            group.members.update(&member_id, |member| {
+                member.is_new = false;
+                member.is_absent = member.joining.is_none();
+                if let Some(ticket) = member.joining.take() {
+                    out.reply(ticket, Reply::Join(response));
+                }
+                heard_of(id, member, out);
+            });
+            group.unsynced.insert(member_id, ());
         }
         out.set(Alarm::Sync { group: id.clone() }, group.rebalance_timeout_ms().max(1));
     }
@@ -148,7 +149,7 @@ impl Groups {
         if !waits {
             return;
         }
-        for member in std::mem::take(&mut group.unsynced) {
+        for member in std::mem::take(&mut group.unsynced).keys().cloned() {
             if let Some(mut removed) = group.remove(&member) {
                 answer_join(&mut removed, ErrorCode::UnknownMemberId, out);
                 answer_sync(&mut removed, ErrorCode::UnknownMemberId, out);
@@ -161,7 +162,7 @@ impl Groups {
     /// Handles `Alarm::Session`: the member is removed, unless a request of it waits here.
     pub(crate) fn session_ended(&mut self, id: &Str, member_id: &Str, cx: Context<'_>, out: &mut Out) {
         let Some(group) = self.groups.get_mut(id) else { return };
-        if group.pending.contains(member_id) {
+        if group.pending.contains_key(member_id) {
             group.remove(member_id);
             self.complete_if_all_joined(id, cx, out);
             return self.drop_if_idle(id);

@@ -1,9 +1,9 @@
 //! Replay of the records that earlier coordinators wrote.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tribunal_contract::SharedMap;
 use tribunal_protocol::messages::group_metadata_value::GroupMetadataValue;
 use tribunal_protocol::{GroupRecord, Str};
 
@@ -11,6 +11,7 @@ use crate::consumer::Progress;
 use crate::group::{Group, State};
 use crate::groups::{Context, Groups};
 use crate::member::Member;
+use crate::members::Members;
 use crate::offsets::Offset;
 use crate::out::{Alarm, Out};
 use crate::rebalance::heard_of;
@@ -23,12 +24,12 @@ impl Groups {
         match record {
             GroupRecord::Offset(key, Some(value)) => {
                 let (group, topic) = (key.group.clone(), key.topic.clone());
-                self.supersede_all(&group, &topic, key.partition);
+                self.open.supersede_all(&group, &topic, key.partition);
                 self.store(&group, &[(topic, key.partition, Offset::from_record(value))]);
             }
             GroupRecord::Offset(key, None) => self.unstore(&key.group, &[(key.topic, key.partition)], false),
             GroupRecord::Group(key, Some(value)) => {
-                let group = self.groups.entry(key.group.clone()).or_insert_with(|| Group::new(0));
+                let group = self.groups.get_or_insert_with(&key.group, || Group::new(0));
                 restore(group, value);
             }
             GroupRecord::Group(key, None) => {
@@ -62,7 +63,7 @@ impl Groups {
         if matches!(record, GroupRecord::ConsumerGroup(_, None)) {
             return self.consumers.remove(id).is_some();
         }
-        Arc::make_mut(self.consumers.entry(id.clone()).or_default()).apply(record)
+        Arc::make_mut(self.consumers.get_or_insert_with(id, Arc::default)).apply(record)
     }
 
     /// Applies a record of a producer's transaction, which may still be open.
@@ -70,7 +71,7 @@ impl Groups {
         match record {
             GroupRecord::Offset(key, Some(value)) => {
                 let (group, topic) = (key.group.clone(), key.topic.clone());
-                self.keep(producer_id, &group, &topic, key.partition, Offset::from_record(value));
+                self.open.keep(producer_id, &group, &topic, key.partition, Offset::from_record(value));
             }
             // No coordinator writes these in a transaction.
             record => drop(self.replay(record)),
@@ -126,8 +127,8 @@ fn restore(group: &mut Group, value: GroupMetadataValue) {
         is_new: false,
         is_absent: false,
     };
-    let members: BTreeMap<Str, Box<Member>> =
-        value.members.into_iter().map(member).map(|member| (member.id.clone(), Box::new(member))).collect();
+    let mut members = Members::default();
+    value.members.into_iter().for_each(|stored| members.insert(member(stored)));
     let instances = members.values().filter_map(|member| Some((member.instance.clone()?, member.id.clone())));
     *group = Group {
         state: if members.is_empty() { State::Empty } else { State::Stable },
@@ -139,8 +140,8 @@ fn restore(group: &mut Group, value: GroupMetadataValue) {
         protocol_type: Some(value.protocol_type.clone()).filter(|kind| !kind.is_empty()),
         leader: value.leader.clone().filter(|leader| members.contains_key(leader)),
         instances: instances.collect(),
-        pending: BTreeSet::new(),
-        unsynced: BTreeSet::new(),
+        pending: SharedMap::new(),
+        unsynced: SharedMap::new(),
         assigning: 0,
         offsets: std::mem::take(&mut group.offsets),
         protocol,

@@ -53,9 +53,10 @@ impl Groups {
             State::CompletingRebalance => {
                 group.unsynced.remove(&request.member_id);
                 let leads = group.is_leader(&request.member_id);
-                let Some(member) = group.members.get_mut(&request.member_id) else { return Ok(()) };
-                answer_sync(member, ErrorCode::RebalanceInProgress, out);
-                member.syncing = Some(ticket);
+                group.members.update(&request.member_id, |member| {
+                    answer_sync(member, ErrorCode::RebalanceInProgress, out);
+                    member.syncing = Some(ticket);
+                });
                 if leads {
                     let given = request.assignments.iter().filter(|given| group.members.contains_key(&given.member_id));
                     let mut assignment: BTreeMap<Str, Bytes> = given
@@ -98,9 +99,7 @@ impl Groups {
         if group.assigning > 0 {
             return;
         }
-        for member in group.members.values_mut() {
-            member.assignment = assignment.remove(&member.id).unwrap_or_default();
-        }
+        group.members.update_all(|member| member.assignment = assignment.remove(&member.id).unwrap_or_default());
         group.enter(State::Stable, cx.now_ms);
         let answers: Vec<(Str, SyncGroupResponse)> = group
             .members
@@ -109,12 +108,13 @@ impl Groups {
             .map(|member| (member.id.clone(), sync_response(group, member)))
             .collect();
         for (member, response) in answers {
-            let Some(member) = group.members.get_mut(&member) else { continue };
+            group.members.update(&member, |member| {
             if let Some(ticket) = member.syncing.take() {
                 out.reply(ticket, Reply::Sync(response));
             }
             // Its session may have ended without effect while its request waited.
             heard_of(id, member, out);
+});
         }
         let members = group.owners();
         out.observed.push(Obs::GenerationStarted { group: id.clone(), generation, members, end: -1 });
@@ -130,12 +130,12 @@ impl Groups {
         out: &mut Out,
     ) {
         let Some(group) = self.awaiting(id, generation) else { return };
-        for member in group.members.values_mut() {
+        group.members.update_all(|member| {
             if member.syncing.is_some() {
                 heard_of(id, member, out);
             }
             answer_sync(member, error, out);
-        }
+        });
         self.prepare(id, cx, out);
     }
 

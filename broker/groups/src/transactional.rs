@@ -1,7 +1,7 @@
 //! Offsets that are committed with a transaction: they wait until the transaction's marker is in the log (KIP-98).
 
 use tribunal_common::{Ticket, planted};
-use tribunal_contract::SortedMap;
+use tribunal_contract::SharedMap;
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use tribunal_protocol::messages::txn_offset_commit_response::{
@@ -12,30 +12,18 @@ use tribunal_protocol::{ErrorCode, GroupRecord, Str, Uuid};
 use crate::group::State;
 use crate::groups::{Context, Groups};
 use crate::offsets::{Offset, is_too_large};
+use crate::open_offsets::{GroupOpenOffsets, Place};
 use crate::out::{Out, Reply, Then, Write};
-
-/// The group, topic and partition of an offset.
-pub(crate) type Place = (Str, Str, i32);
-
-/// An offset of an open transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Pending {
-    pub(crate) offset: Offset,
-    /// Its place among the pending offsets of the log: a later one has a greater number.
-    order: u64,
-    /// Whether a later offset counts already, so that this one never will.
-    superseded: bool,
-}
-
-/// The offsets of open transactions, by producer id.
-pub(crate) type Open = SortedMap<i64, SortedMap<Place, Pending>>;
 
 impl Groups {
     /// The offsets of open transactions, with their producer id, and their group, topic and partition.
     pub fn open_offsets(&self) -> impl Iterator<Item = (i64, &Place, &Offset)> {
-        self.open
-            .iter()
-            .flat_map(|(producer, offsets)| offsets.iter().map(|(place, pending)| (*producer, place, &pending.offset)))
+        self.open.iter()
+    }
+
+    /// The offsets of open transactions by group, as a map that a check can keep a copy of.
+    pub fn open_offsets_by_group(&self) -> &SharedMap<Str, GroupOpenOffsets> {
+        self.open.by_group()
     }
 
     /// Serves TxnOffsetCommit. The offsets count once [`Groups::end_transaction`] says so. `refused` says which
@@ -117,7 +105,7 @@ impl Groups {
         let Some(group) = self.groups.get(id) else {
             return match generation {
                 ..0 => Ok(()),
-                _ if self.is_pending(id) => Err(ErrorCode::UnknownMemberId),
+                _ if self.open.has_group(id) => Err(ErrorCode::UnknownMemberId),
                 _ => Err(ErrorCode::IllegalGeneration),
             };
         };
@@ -130,73 +118,16 @@ impl Groups {
         if generation == group.generation { Ok(()) } else { Err(ErrorCode::IllegalGeneration) }
     }
 
-    /// Keeps an offset that is in the log until its transaction ends.
-    pub(crate) fn keep(&mut self, producer_id: i64, group: &Str, topic: &Str, partition: i32, offset: Offset) {
-        self.pending_count += 1;
-        let pending = Pending { offset, order: self.pending_count, superseded: false };
-        self.open.entry(producer_id).or_default().insert((group.clone(), topic.clone(), partition), pending);
-    }
 
     /// Ends a producer's transaction, whose marker is in the log: its offsets become committed, or are dropped. Returns
     /// the committed offsets, by group, topic and partition.
     pub fn end_transaction(&mut self, producer_id: i64, commit: bool) -> Vec<(Str, Str, i32, i64)> {
-        let ended = self.open.remove(&producer_id).unwrap_or_default();
         let mut counts = Vec::new();
-        for (place, pending) in ended {
-            if !commit || pending.superseded {
-                continue;
-            }
-            self.supersede(&place, pending.order);
-            let (group, topic, partition) = place;
-            counts.push((group.clone(), topic.clone(), partition, pending.offset.offset));
-            self.store(&group, &[(topic, partition, pending.offset)]);
+        for ((group, topic, partition), offset) in self.open.end(producer_id, commit) {
+            counts.push((group.clone(), topic.clone(), partition, offset.offset));
+            self.store(&group, &[(topic, partition, offset)]);
         }
         counts
-    }
-
-    /// Handles a newer committed offset: older offsets of open transactions can no longer become committed.
-    fn supersede(&mut self, place: &Place, before: u64) {
-        for pending in self.open.values_mut().filter_map(|offsets| offsets.get_mut(place)) {
-            pending.superseded |= pending.order < before;
-        }
-    }
-
-    /// Handles an offset in the log that belongs to no transaction.
-    pub(crate) fn supersede_all(&mut self, group: &Str, topic: &Str, partition: i32) {
-        if !self.open.is_empty() {
-            self.supersede(&(group.clone(), topic.clone(), partition), u64::MAX);
-        }
-    }
-
-    /// Removes an offset, with those of open transactions.
-    pub(crate) fn drop_pending(&mut self, group: &Str, topic: &Str, partition: i32) {
-        if self.open.is_empty() {
-            return;
-        }
-        let place = (group.clone(), topic.clone(), partition);
-        self.open.retain(|_, offsets| {
-            offsets.remove(&place);
-            !offsets.is_empty()
-        });
-    }
-
-    /// Whether an open transaction may change an offset.
-    pub(crate) fn is_unstable(&self, group: &Str, topic: &Str, partition: i32) -> bool {
-        !self.open.is_empty() && {
-            let place = (group.clone(), topic.clone(), partition);
-            self.open.values().any(|offsets| offsets.contains_key(&place))
-        }
-    }
-
-    /// Whether a group has offsets in open transactions. To Kafka it then exists, as an empty group.
-    pub(crate) fn is_pending(&self, group: &Str) -> bool {
-        self.unstable_of(group).next().is_some()
-    }
-
-    /// The topics and partitions of a group that have offsets in open transactions.
-    pub(crate) fn unstable_of<'a>(&'a self, group: &'a Str) -> impl Iterator<Item = (Str, i32)> + 'a {
-        let places = self.open.values().flat_map(SortedMap::keys);
-        places.filter(move |(of, ..)| of == group).map(|(_, topic, partition)| (topic.clone(), *partition))
     }
 }
 

@@ -3,7 +3,7 @@
 use tribunal_protocol::messages::OffsetCommitRequest;
 use tribunal_protocol::{Bytes, Str};
 
-use crate::consumer::ConsumerGroup;
+use crate::consumer::{ConsumerGroup, ConsumerMember};
 use crate::group::Group;
 use crate::groups::Groups;
 use crate::member::Member;
@@ -18,8 +18,7 @@ impl Groups {
     pub fn weight(&self) -> usize {
         let classic = self.groups.iter().map(|(id, group)| id.len() + group.weight());
         let consumers = self.consumers.iter().map(|(id, group)| id.len() + group.weight());
-        let open = self.open.values().flatten();
-        let open = open.map(|((group, ..), pending)| ENTRY + group.len() + pending.offset.metadata.len());
+        let open = self.open.iter().map(|(_, (group, ..), offset)| ENTRY + group.len() + offset.metadata.len());
         classic.chain(consumers).chain(open).sum()
     }
 
@@ -47,7 +46,7 @@ impl Group {
     fn weight(&self) -> usize {
         let members = self.members.values().map(|member| NODE + member.weight() + member.assignment.len());
         let offsets = self.offsets.values().flatten().map(|(_, offset)| ENTRY + offset.metadata.len());
-        let names = texts(self.pending.iter().chain(&self.protocol_type));
+        let names = texts(self.pending.keys().chain(&self.protocol_type));
         NODE * (1 + self.offsets.len()) + names + members.chain(offsets).sum::<usize>()
     }
 }
@@ -55,12 +54,16 @@ impl Group {
 impl ConsumerGroup {
     /// The estimated memory of the group without its offsets, in bytes.
     pub fn weight(&self) -> usize {
-        let members = self.members.iter().map(|(id, member)| {
-            let optional = [&member.instance, &member.rack, &member.pattern].into_iter().flatten();
-            let names = texts([id, &member.client_id].into_iter().chain(optional).chain(&member.topics));
-            NODE + names + member.classic.as_ref().map_or(0, |classic| protocols(&classic.protocols))
-        });
-        NODE + members.sum::<usize>()
+        NODE + self.index.weight
+    }
+}
+
+impl ConsumerMember {
+    /// The estimated memory of the member with this id, in bytes.
+    pub(crate) fn weight(&self, id: &Str) -> usize {
+        let optional = [&self.instance, &self.rack, &self.pattern].into_iter().flatten();
+        let names = texts([id, &self.client_id].into_iter().chain(optional).chain(&self.topics));
+        NODE + names + self.classic.as_ref().map_or(0, |classic| protocols(&classic.protocols))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::out::{Out, Then, Write};
 use crate::state::State;
-use crate::transactions::{Context, Transactions};
+use crate::transactions::{Context, Transaction, Transactions};
 use tribunal_protocol::{Str, TransactionRecord};
 
 /// The maximum size of the ids that one batch removes, in bytes, unless a single one is larger: a batch that the log
@@ -13,12 +13,13 @@ impl Transactions {
     /// Removes ids whose state has not changed for `transactional.id.expiration.ms`, unless a transaction is open.
     pub fn expire(&mut self, cx: Context<'_>, out: &mut Out) {
         let limit_ms = cx.now_ms.saturating_sub(cx.cfg.id_expiration_ms);
-        let mut ids = Vec::new();
-        for (id, transaction) in &mut self.by_id {
-            let entry = &transaction.entry;
-            if transaction.pending.is_none() && entry.state.is_idle() && entry.updated_ms <= limit_ms {
+        let has_expired = |Transaction { entry, pending, .. }: &Transaction| {
+            pending.is_none() && entry.state.is_idle() && entry.updated_ms <= limit_ms
+        };
+        let ids: Vec<Str> = self.by_id.iter().filter(|(_, one)| has_expired(one)).map(|(id, _)| id.clone()).collect();
+        for id in &ids {
+            if let Some(transaction) = self.by_id.get_mut(id) {
                 transaction.pending = Some(State::Dead);
-                ids.push(id.clone());
             }
         }
         let mut rest = &ids[..];

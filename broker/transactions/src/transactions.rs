@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tribunal_common::{Bugs, SaferPaths, TransactionDefaults, planted};
-use tribunal_contract::{SortedMap, Span};
+use tribunal_contract::{SharedMap, Span};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::entry::{Entry, NO_EPOCH, Partition};
@@ -39,7 +39,7 @@ pub struct Transaction {
 /// The transactional ids of one partition of `__transaction_state`, in one leader epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Transactions {
-    pub(crate) by_id: SortedMap<Str, Transaction>,
+    pub(crate) by_id: SharedMap<Str, Transaction>,
     pub(crate) safer: SaferPaths,
 }
 
@@ -57,6 +57,11 @@ impl Transactions {
     /// All transactional ids.
     pub fn iter(&self) -> impl Iterator<Item = (&Str, &Transaction)> {
         self.by_id.iter()
+    }
+
+    /// All transactional ids, as a map that a check can keep a copy of.
+    pub fn by_id(&self) -> &SharedMap<Str, Transaction> {
+        &self.by_id
     }
 
     /// Handles an alarm.

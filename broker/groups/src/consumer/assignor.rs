@@ -6,7 +6,7 @@ use tribunal_common::ServerAssignor;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_protocol::{Str, Uuid};
 
-use crate::consumer::group::Partitions;
+use crate::consumer::member::Partitions;
 
 /// A member, as an assignor sees it.
 #[derive(Clone, Debug)]

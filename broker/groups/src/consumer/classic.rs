@@ -15,7 +15,8 @@ use tribunal_protocol::messages::{
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::consumer::draft::{Classic, Draft};
-use crate::consumer::group::{ClassicPart, ConsumerGroup, ConsumerMember, Partitions, Progress};
+use crate::consumer::group::ConsumerGroup;
+use crate::consumer::member::{ClassicPart, ConsumerMember, Partitions, Progress};
 use crate::consumer::topics::Topics;
 use crate::consumer_protocol as wire;
 use crate::groups::{Context, Groups};

@@ -3,7 +3,8 @@
 use tribunal_common::planted;
 use tribunal_protocol::{ErrorCode, Str};
 
-use crate::consumer::group::{ConsumerGroup, ConsumerMember};
+use crate::consumer::group::ConsumerGroup;
+use crate::consumer::member::ConsumerMember;
 use crate::groups::Context;
 
 impl ConsumerGroup {

@@ -8,7 +8,8 @@ use tribunal_protocol::messages::list_groups_response::ListedGroup;
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::admin::is_wanted;
-use crate::consumer::group::{ConsumerGroup, ConsumerMember, Partitions};
+use crate::consumer::group::ConsumerGroup;
+use crate::consumer::member::{ConsumerMember, Partitions};
 use crate::consumer::topics::Topics;
 use crate::consumer_protocol;
 use crate::groups::{Context, Groups};

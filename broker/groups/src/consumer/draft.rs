@@ -3,15 +3,16 @@
 //! A request changes a draft, record by record, by the same function that reads the log. The draft takes effect once its
 //! records are appended, and the answer leaves once they are committed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_common::{GroupMember, Obs, SaferPaths, Ticket};
+use tribunal_contract::SharedMap;
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::messages::group_metadata_value::GroupMetadataValue;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
-use crate::consumer::group::{ConsumerGroup, ConsumerMember, Partitions, Progress};
+use crate::consumer::group::ConsumerGroup;
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::topics::Topics;
 use crate::group::State;
 use crate::groups::{Context, Groups};
@@ -95,7 +96,7 @@ impl Groups {
             && let Some(group) = self.groups.get_mut(&draft.id)
         {
             // The members of the classic protocol join again, and then become members of this group.
-            for member in group.members.values_mut() {
+            group.members.update_all(|member| {
                 // Its session may have ended without effect while its request waited, and that of a new one has not begun.
                 if member.waits() || member.is_new {
                     heard_of(&draft.id, member, out);
@@ -104,16 +105,19 @@ impl Groups {
                 member.is_new = false;
                 answer_join(member, ErrorCode::RebalanceInProgress, out);
                 answer_sync(member, ErrorCode::RebalanceInProgress, out);
-            }
+            });
             // If the upgrade is refused, every rebalance would wait for an id that no longer expires.
-            for member in std::mem::take(&mut group.pending) {
+            for member in std::mem::take(&mut group.pending).keys().cloned() {
                 out.cancel(Alarm::Session { group: draft.id.clone(), member });
             }
             out.cancel(Alarm::Join { group: draft.id.clone() });
             out.cancel(Alarm::Sync { group: draft.id.clone() });
         }
         if draft.records.is_empty() {
-            self.consumers.insert(draft.id, draft.next);
+            // Most heartbeats change nothing, and then the groups stay shared with their copies.
+            if self.consumers.get(&draft.id).is_none_or(|known| !Arc::ptr_eq(known, &draft.next)) {
+                self.consumers.insert(draft.id, draft.next);
+            }
             match reply {
                 Some((ticket, reply)) if self.uncommitted > 0 => {
                     out.writes.push(Write { records: Vec::new(), then: Then::Reply { ticket, reply } });
@@ -145,7 +149,7 @@ impl Groups {
         cx: Context<'_>,
         out: &mut Out,
     ) {
-        let nobody = BTreeMap::new();
+        let nobody = SharedMap::new();
         let known = self.consumers.get(id).map_or(&nobody, |group| &group.members);
         for member in next.members.keys().filter(|member| !known.contains_key(*member)) {
             out.cancel(Alarm::Session { group: id.clone(), member: member.clone() });
@@ -177,7 +181,7 @@ impl Groups {
         // Every group that exists has an epoch.
         match next.epoch {
             0 => drop(self.consumers.remove(id)),
-            _ => drop(self.consumers.insert(id.clone(), Arc::clone(next))),
+            _ => self.consumers.insert(id.clone(), Arc::clone(next)),
         }
         let key = GroupMetadataKey { group: id.clone() };
         match classic {

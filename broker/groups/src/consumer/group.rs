@@ -1,15 +1,15 @@
 //! A group of the consumer protocol. Its state results from its records alone.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use tribunal_contract::SortedSet;
+use tribunal_contract::{SharedMap, SortedSet};
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
-/// Partitions by topic id.
-pub type Partitions = BTreeMap<Uuid, BTreeSet<i32>>;
+use crate::consumer::index::MemberIndex;
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
+
 
 /// The state of a group of the consumer protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,80 +33,6 @@ impl Phase {
             Phase::Reconciling => "Reconciling",
             Phase::Stable => "Stable",
         }
-    }
-}
-
-/// How far a member has come on its way to its target assignment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Progress {
-    /// It owns what it shall own in its epoch.
-    #[default]
-    Stable,
-    /// It has to revoke partitions, and to say so.
-    Revoking,
-    /// It waits for partitions that other members have not revoked yet.
-    Waiting,
-    /// A state that a newer broker has written. The member must join again.
-    Unknown,
-}
-
-/// A member of a group of the consumer protocol.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct ConsumerMember {
-    /// The `group.instance.id` of a static member. `None` for a dynamic member.
-    pub instance: Option<Str>,
-    /// `client.rack`.
-    pub rack: Option<Str>,
-    /// The client id.
-    pub client_id: Str,
-    /// The host of the client.
-    pub client_host: Str,
-    /// The topics that it subscribes to by name.
-    pub topics: BTreeSet<Str>,
-    /// The regular expression of the topics that it subscribes to. Empty or `None` if there is none.
-    pub pattern: Option<Str>,
-    /// The time within which it must revoke partitions, in milliseconds.
-    pub rebalance_timeout_ms: i32,
-    /// The assignor that it prefers. `None` if it has no preference.
-    pub assignor: Option<Str>,
-    /// The state of a member of the classic protocol. `None` for a member of the consumer protocol.
-    pub classic: Option<ClassicPart>,
-    /// The member epoch: 0 while it joins, -2 while a static member is away.
-    pub epoch: i32,
-    /// The epoch before this one, which the member uses if it has missed the last answer.
-    pub previous_epoch: i32,
-    /// How far it has come.
-    pub progress: Progress,
-    /// The partitions that it may own.
-    pub assigned: Partitions,
-    /// The partitions that it has to revoke, and may still own.
-    pub revoking: Partitions,
-}
-
-/// The part of a member that only the classic protocol has.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct ClassicPart {
-    /// `session.timeout.ms`.
-    pub session_timeout_ms: i32,
-    /// The protocols by preference, each with the member's metadata for it.
-    pub protocols: Vec<(Str, Bytes)>,
-}
-
-impl ConsumerMember {
-    /// The regular expression that it subscribes to, if there is one.
-    pub(crate) fn pattern(&self) -> Option<&Str> {
-        self.pattern.as_ref().filter(|pattern| !pattern.is_empty())
-    }
-
-    /// Whether the member may own a partition at present.
-    pub fn holds(&self, topic: Uuid, partition: i32) -> bool {
-        let has = |partitions: &Partitions| partitions.get(&topic).is_some_and(|topic| topic.contains(&partition));
-        has(&self.assigned) || has(&self.revoking)
-    }
-
-    /// Whether it owns what it shall own in this epoch.
-    pub(crate) fn is_reconciled_to(&self, epoch: i32) -> bool {
-        self.progress == Progress::Stable && self.epoch == epoch
     }
 }
 
@@ -143,14 +69,15 @@ pub struct ConsumerGroup {
     /// The group epoch for which the target assignment was computed. -1 if there is none.
     pub target_epoch: i32,
     /// The members by member id.
-    pub members: BTreeMap<Str, Arc<ConsumerMember>>,
+    pub members: SharedMap<Str, Arc<ConsumerMember>>,
     /// The target assignment, by member id.
-    pub target: BTreeMap<Str, Arc<Partitions>>,
+    pub target: SharedMap<Str, Arc<Partitions>>,
     /// The regular expressions of the members.
-    pub patterns: BTreeMap<Str, Arc<Matched>>,
+    pub patterns: SharedMap<Str, Arc<Matched>>,
     /// Whether the log has a record of the group's topics, which Kafka wrote before 4.1.
     pub(crate) has_old_metadata: bool,
     pub(crate) memory: Memory,
+    pub(crate) index: MemberIndex,
 }
 
 impl Default for ConsumerGroup {
@@ -159,11 +86,12 @@ impl Default for ConsumerGroup {
             epoch: 0,
             metadata_hash: 0,
             target_epoch: -1,
-            members: BTreeMap::new(),
-            target: BTreeMap::new(),
-            patterns: BTreeMap::new(),
+            members: SharedMap::new(),
+            target: SharedMap::new(),
+            patterns: SharedMap::new(),
             has_old_metadata: false,
             memory: Memory::default(),
+            index: MemberIndex::default(),
         }
     }
 }
@@ -189,12 +117,12 @@ impl ConsumerGroup {
 
     /// The member id of a static member.
     pub(crate) fn by_instance(&self, instance: &Str) -> Option<&Str> {
-        self.members.iter().find(|(_, member)| member.instance.as_ref() == Some(instance)).map(|(id, _)| id)
+        self.index.by_instance(instance)
     }
 
     /// Whether any member may own a partition at present.
     pub(crate) fn is_held(&self, topic: Uuid, partition: i32) -> bool {
-        self.members.values().any(|member| member.holds(topic, partition))
+        self.index.held.count(&(topic, partition)) > 0
     }
 
     /// Tells whether a member subscribes to a topic. The subscriptions are collected once.
@@ -205,7 +133,7 @@ impl ConsumerGroup {
 
     /// The names of all topics that members subscribe to.
     pub fn subscribed(&self) -> BTreeSet<&Str> {
-        let by_name = self.members.values().flat_map(|member| &member.topics);
+        let by_name = self.index.topics.counts().keys();
         by_name.chain(self.patterns.values().flat_map(|matched| &matched.topics)).collect()
     }
 
@@ -218,8 +146,8 @@ impl ConsumerGroup {
             }
             GroupRecord::ConsumerGroup(_, None) => *self = ConsumerGroup::default(),
             GroupRecord::PartitionMetadata(_, value) => self.has_old_metadata = value.is_some(),
-            GroupRecord::ConsumerMember(key, Some(value)) => self.member_mut(&key.member).describe_from(value),
-            GroupRecord::ConsumerMember(key, None) => return self.members.remove(&key.member).is_some(),
+            GroupRecord::ConsumerMember(key, Some(value)) => self.describe(&key.member, |member| member.describe_from(value)),
+            GroupRecord::ConsumerMember(key, None) => return self.remove_member(&key.member),
             GroupRecord::TargetEpoch(_, Some(value)) => self.target_epoch = value.assignment_epoch,
             GroupRecord::TargetEpoch(_, None) => self.target_epoch = -1,
             GroupRecord::TargetAssignment(key, Some(value)) => {
@@ -227,13 +155,9 @@ impl ConsumerGroup {
                 self.target.insert(key.member.clone(), Arc::new(super::records::partitions(partitions)));
             }
             GroupRecord::TargetAssignment(key, None) => return self.target.remove(&key.member).is_some(),
-            GroupRecord::CurrentAssignment(key, Some(value)) => self.member_mut(&key.member).place_from(value),
-            GroupRecord::CurrentAssignment(key, None) => {
-                let Some(member) = self.members.get_mut(&key.member) else { return false };
-                let member = Arc::make_mut(member);
-                (member.epoch, member.previous_epoch, member.progress) = (-1, -1, Progress::Stable);
-                (member.assigned, member.revoking) = Default::default();
-            }
+            GroupRecord::CurrentAssignment(key, Some(value)) => self.place(&key.member, |member| member.place_from(value)),
+            GroupRecord::CurrentAssignment(key, None) if !self.members.contains_key(&key.member) => return false,
+            GroupRecord::CurrentAssignment(key, None) => self.place(&key.member, ConsumerMember::unplace),
             GroupRecord::RegularExpression(key, Some(value)) => {
                 let topics = value.topics.iter().cloned().collect();
                 let matched = Matched { topics, version: value.version, at_ms: value.timestamp };
@@ -247,10 +171,37 @@ impl ConsumerGroup {
         true
     }
 
-    fn member_mut(&mut self, id: &Str) -> &mut ConsumerMember {
-        if !self.members.contains_key(id) {
-            self.members.insert(id.clone(), Arc::default());
-        }
-        Arc::make_mut(self.members.entry(id.clone()).or_default())
+    /// Lets `change` alter what a member has said about itself. A member that is not there is added.
+    fn describe(&mut self, id: &Str, change: impl FnOnce(&mut ConsumerMember)) {
+        let (member, index) = self.member_mut(id);
+        index.count_description(id, member, -1);
+        change(member);
+        index.count_description(id, member, 1);
+    }
+
+    /// Lets `change` alter the epoch and the partitions of a member. A member that is not there is added.
+    fn place(&mut self, id: &Str, change: impl FnOnce(&mut ConsumerMember)) {
+        let (member, index) = self.member_mut(id);
+        index.count_partitions(member, -1);
+        change(member);
+        index.count_partitions(member, 1);
+    }
+
+    /// A member, which is added if it is not there, and the index that must follow its change.
+    fn member_mut(&mut self, id: &Str) -> (&mut ConsumerMember, &mut MemberIndex) {
+        let member = self.members.get_or_insert_with(id, || {
+            let new = ConsumerMember::default();
+            self.index.count_description(id, &new, 1);
+            Arc::new(new)
+        });
+        (Arc::make_mut(member), &mut self.index)
+    }
+
+    /// Returns whether the member was there.
+    fn remove_member(&mut self, id: &Str) -> bool {
+        let Some(member) = self.members.remove(id) else { return false };
+        self.index.count_description(id, &member, -1);
+        self.index.count_partitions(&member, -1);
+        true
     }
 }

@@ -11,7 +11,7 @@ use tribunal_protocol::messages::consumer_group_heartbeat_response::{
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::consumer::draft::{Classic, Draft};
-use crate::consumer::group::{ConsumerMember, Partitions, Progress};
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::records;
 use crate::consumer::topics::{Topics, compile};
 use crate::groups::{Context, Groups};
@@ -249,7 +249,7 @@ impl Draft<'_> {
 
     /// Forgets the topics of a regular expression that no member uses any more.
     pub(crate) fn forget_pattern(&mut self, pattern: &Str) {
-        let is_used = self.next.members.values().any(|member| member.pattern() == Some(pattern));
+        let is_used = self.next.index.patterns.count(pattern) > 0;
         if !is_used && self.next.patterns.contains_key(pattern) {
             self.write(records::pattern(&self.id, pattern, None));
         }

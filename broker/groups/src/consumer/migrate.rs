@@ -9,7 +9,7 @@ use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
 use crate::consumer::draft::{Classic, Draft};
-use crate::consumer::group::{ClassicPart, ConsumerMember, Partitions, Progress};
+use crate::consumer::member::{ClassicPart, ConsumerMember, Partitions, Progress};
 use crate::consumer::heartbeat::Refusal;
 use crate::consumer::records;
 use crate::consumer_protocol::{self as wire, Subscription};
@@ -55,7 +55,7 @@ impl Draft<'_> {
             if assigned.has_user_data {
                 return refuse("The group uses the classic protocol, and an assignor that the broker does not have");
             }
-            members.push((&**member, subscription, assigned.partitions));
+            members.push((member, subscription, assigned.partitions));
         }
         let owned = self.owned(&members);
         for ((member, subscription, _), assigned) in members.into_iter().zip(owned) {
@@ -131,6 +131,10 @@ impl Draft<'_> {
     /// Makes a group of the classic protocol, if every member except `leaving` uses that protocol. Returns whether it
     /// did.
     pub(crate) fn downgrade(&mut self, leaving: &[Str], out: &mut Out) -> bool {
+        let of_consumer_protocol = self.next.members.len() - self.next.index.classic;
+        if self.next.index.classic == 0 || of_consumer_protocol > leaving.len() {
+            return false;
+        }
         let staying: Vec<(&Str, &ConsumerMember)> = self
             .next
             .members

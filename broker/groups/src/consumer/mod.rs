@@ -2,7 +2,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | a group and its members; what a record does to them | `group.rs`, `records.rs` |
+//! | a group and its members; what a record does to them | `group.rs`, `member.rs`, `index.rs`, `records.rs` |
 //! | a change: records, the next version of the group, the answer | `draft.rs` |
 //! | ConsumerGroupHeartbeat | `heartbeat.rs`, `leave.rs` |
 //! | epochs, target assignments, revocation before assignment | `reconcile.rs`, `assignor.rs` |
@@ -19,7 +19,9 @@ mod describe;
 pub(crate) mod draft;
 pub(crate) mod group;
 pub(crate) mod heartbeat;
+mod index;
 mod leave;
+mod member;
 mod migrate;
 mod reconcile;
 mod records;
@@ -27,6 +29,7 @@ mod safer;
 mod topics;
 
 pub use draft::Classic;
-pub use group::{ClassicPart, ConsumerGroup, ConsumerMember, Matched, Partitions, Phase, Progress};
+pub use group::{ConsumerGroup, Matched, Phase};
+pub use member::{ClassicPart, ConsumerMember, Partitions, Progress};
 pub use heartbeat::refused as refuse_heartbeat;
 pub use topics::Topics;

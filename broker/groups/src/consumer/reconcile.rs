@@ -9,7 +9,8 @@ use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::consumer::assignor::{Subscriber, assign};
 use crate::consumer::draft::Draft;
-use crate::consumer::group::{ConsumerGroup, ConsumerMember, Matched, Partitions, Progress};
+use crate::consumer::group::{ConsumerGroup, Matched};
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::heartbeat::Refusal;
 use crate::consumer::{records, topics};
 use crate::out::{Alarm, Out};
@@ -30,7 +31,7 @@ impl ConsumerGroup {
 impl Draft<'_> {
     /// Looks up the topics that match regular expressions anew, if they may have changed. Returns whether any did.
     pub(crate) fn match_topics(&mut self) -> bool {
-        let used: BTreeSet<Str> = self.next.members.values().filter_map(|member| member.pattern().cloned()).collect();
+        let used: Vec<Str> = self.next.index.patterns.counts().keys().cloned().collect();
         let stale = self.next.memory.topics != self.topics.version();
         let mut changed = false;
         for pattern in used {

@@ -15,7 +15,8 @@ use tribunal_protocol::messages::{
 };
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
-use crate::consumer::group::{ClassicPart, ConsumerGroup, ConsumerMember, Matched, Partitions, Progress};
+use crate::consumer::group::{ConsumerGroup, Matched};
+use crate::consumer::member::{ClassicPart, ConsumerMember, Partitions, Progress};
 
 /// The partitions of a list of topics.
 pub(crate) fn partitions<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions {

@@ -4,7 +4,7 @@ use tribunal_common::SaferPath;
 use tribunal_protocol::Str;
 
 use super::draft::Draft;
-use super::group::ConsumerMember;
+use super::member::ConsumerMember;
 
 impl Draft<'_> {
     /// Notes a repeated join of a member that has to give up partitions. Kafka takes such a join for their revocation.

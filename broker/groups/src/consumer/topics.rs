@@ -8,7 +8,8 @@ use tribunal_contract::SortedSet;
 use tribunal_protocol::{Str, Uuid};
 use twox_hash::XxHash3_64;
 
-use crate::consumer::group::{ConsumerGroup, ConsumerMember};
+use crate::consumer::group::ConsumerGroup;
+use crate::consumer::member::ConsumerMember;
 
 /// The size of a compiled regular expression, in bytes. The broker serves nothing else while it matches, which may take that
 /// size times the length of all names. It has room for a list of some 5,000 letters.
