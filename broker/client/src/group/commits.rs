@@ -73,7 +73,8 @@ impl GroupConsumer {
 
     /// The next offsets to be polled of the partitions whose position is known.
     pub(super) fn positions(&self) -> Offsets {
-        let place = |(partition, source): (&TopicPartition, u32)| Some((partition.clone(), self.consumer.place(source)?));
+        let place =
+            |(partition, source): (&TopicPartition, u32)| Some((partition.clone(), self.consumer.place(source)?));
         self.owned.placed().filter_map(place).chain(self.revoked_at.clone()).collect()
     }
 

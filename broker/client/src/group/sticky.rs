@@ -1,8 +1,9 @@
 //! The sticky assignors (KIP-54, KIP-429).
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::Str;
 
 use super::assignor::{Assignment, Subscriber};
@@ -30,16 +31,17 @@ pub(crate) fn assign(members: &[&Subscriber], counts: &BTreeMap<Str, u32>) -> As
             }
         }
     }
+    let mut loads = Loads::new(members, owned);
     for partition in left {
-        if let Some(n) = least_loaded(members, &owned, &partition.0) {
-            owned[n].insert(partition);
+        if let Some(n) = loads.least_loaded(&partition.0) {
+            loads.change(n, |owned| owned.insert(partition));
         }
     }
-    while let Some((from, to, partition)) = improvement(members, &owned) {
-        owned[from].remove(&partition);
-        owned[to].insert(partition);
+    while let Some((from, to, partition)) = loads.improvement() {
+        loads.change(from, |owned| owned.remove(&partition));
+        loads.change(to, |owned| owned.insert(partition));
     }
-    members.iter().zip(owned).map(|(member, owned)| (member.id.clone(), owned.into_iter().collect())).collect()
+    members.iter().zip(loads.owned).map(|(member, owned)| (member.id.clone(), owned.into_iter().collect())).collect()
 }
 
 /// Removes partitions that another member still owns. That member must revoke them first (KIP-429).
@@ -81,30 +83,56 @@ fn claims(members: &[&Subscriber]) -> SortedMap<Partition, Claim> {
     claims
 }
 
-fn least_loaded(members: &[&Subscriber], owned: &[SortedSet<Partition>], topic: &Str) -> Option<usize> {
-    (0..members.len()).filter(|&n| members[n].topics.contains(topic)).min_by_key(|&n| (owned[n].len(), n))
+/// The partitions of each member, and the members in the order of their loads. A member is named by its index.
+struct Loads<'m> {
+    members: &'m [&'m Subscriber],
+    owned: Vec<SortedSet<Partition>>,
+    /// The number of partitions and the index of each member. In both orders, the lower index comes first among equal loads.
+    lightest_first: SortedSet<(usize, usize)>,
+    heaviest_first: SortedSet<(Reverse<usize>, usize)>,
 }
 
-/// A move from the most loaded member that has one, which makes the assignment more even. Each move lowers the sum of
-/// the squares of the loads, so the moves come to an end.
-fn improvement(members: &[&Subscriber], owned: &[SortedSet<Partition>]) -> Option<(usize, usize, Partition)> {
-    let mut by_load: Vec<usize> = (0..members.len()).collect();
-    by_load.stable_sort_by_key(|&n| (std::cmp::Reverse(owned[n].len()), n));
-    let lightest = owned.iter().map(SortedSet::len).min()?;
-    for from in by_load {
-        if owned[from].len() <= lightest + 1 {
-            return None;
-        }
-        let mut seen: SortedSet<&Str> = SortedSet::new();
-        // All partitions of a topic are equally good. The last ones move first.
-        for partition in owned[from].iter().rev() {
-            if seen.insert(&partition.0)
-                && let Some(to) = least_loaded(members, owned, &partition.0)
-                && owned[to].len() + 1 < owned[from].len()
-            {
-                return Some((from, to, partition.clone()));
+impl<'m> Loads<'m> {
+    fn new(members: &'m [&'m Subscriber], owned: Vec<SortedSet<Partition>>) -> Loads<'m> {
+        let loads = || owned.iter().map(SortedSet::len).enumerate();
+        let lightest_first = loads().map(|(n, load)| (load, n)).collect();
+        let heaviest_first = loads().map(|(n, load)| (Reverse(load), n)).collect();
+        Loads { members, owned, lightest_first, heaviest_first }
+    }
+
+    /// Lets `change` alter the partitions of the member `n`.
+    fn change(&mut self, n: usize, change: impl FnOnce(&mut SortedSet<Partition>) -> bool) {
+        let before = self.owned[n].len();
+        change(&mut self.owned[n]);
+        let after = self.owned[n].len();
+        self.lightest_first.remove(&(before, n));
+        self.lightest_first.insert((after, n));
+        self.heaviest_first.remove(&(Reverse(before), n));
+        self.heaviest_first.insert((Reverse(after), n));
+    }
+
+    /// The subscriber of a topic that has the fewest partitions.
+    fn least_loaded(&self, topic: &Str) -> Option<usize> {
+        self.lightest_first.iter().map(|&(_, n)| n).find(|&n| self.members[n].topics.contains(topic))
+    }
+
+    /// A move from the most loaded member that has one, which makes the assignment more even: the member that gives, the one
+    /// that takes, and the partition. Each move lowers the sum of the squares of the loads, so the moves come to an end.
+    fn improvement(&self) -> Option<(usize, usize, Partition)> {
+        let &(lightest, _) = self.lightest_first.first()?;
+        let overloaded = self.heaviest_first.iter().take_while(|(Reverse(load), _)| *load > lightest + 1);
+        for &(Reverse(load), from) in overloaded {
+            // All partitions of a topic are equally good. The last ones move first.
+            let mut candidate = self.owned[from].last();
+            while let Some(partition @ (topic, _)) = candidate {
+                if let Some(to) = self.least_loaded(topic)
+                    && self.owned[to].len() + 1 < load
+                {
+                    return Some((from, to, partition.clone()));
+                }
+                candidate = self.owned[from].range(..(topic.clone(), i32::MIN)).next_back();
             }
         }
+        None
     }
-    None
 }
