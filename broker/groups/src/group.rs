@@ -111,7 +111,6 @@ impl Group {
         self.leader.as_ref() == Some(member)
     }
 
-
     pub(crate) fn all_joined(&self) -> bool {
         self.pending.is_empty() && self.members.joining() == self.members.len()
     }
@@ -157,8 +156,7 @@ impl Group {
         if self.state == State::Empty || self.members.is_empty() && self.protocol_type.is_none() {
             return !protocol_type.is_empty() && names.next().is_some();
         }
-        self.protocol_type.as_ref() == Some(protocol_type)
-            && names.any(|name| self.members.all_support(name))
+        self.protocol_type.as_ref() == Some(protocol_type) && names.any(|name| self.members.all_support(name))
     }
 
     /// Checks that the request comes from a member, and that its instance id, if any, belongs to that member.
@@ -177,8 +175,7 @@ impl Group {
     pub(crate) fn select_protocol(&self) -> Option<Str> {
         let mut votes: SortedMap<&Str, usize> = SortedMap::new();
         for member in self.members.values() {
-            let choice =
-                member.protocols.iter().find(|(name, _)| self.members.all_support(name));
+            let choice = member.protocols.iter().find(|(name, _)| self.members.all_support(name));
             if let Some((name, _)) = choice {
                 *votes.entry(name).or_default() += 1;
             }

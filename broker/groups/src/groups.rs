@@ -12,7 +12,6 @@ use crate::group::{Group, State};
 use crate::open_offsets::OpenOffsets;
 use crate::out::{Alarm, Out, Reply, Then};
 
-
 /// The time limits of a group of the consumer protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {

@@ -272,14 +272,14 @@ impl Groups {
 /// Takes over the contents of a member's request.
 fn update(group: &mut Group, member_id: &Str, ticket: Ticket, request: &JoinGroupRequest, out: &mut Out) {
     group.members.update(member_id, |member| {
-    // An earlier request of the member waits on a connection that the client has given up.
-    answer_join(member, ErrorCode::UnknownMemberId, out);
-    answer_sync(member, ErrorCode::RebalanceInProgress, out);
-    member.protocols = detached(&request.protocols);
-    member.session_timeout_ms = request.session_timeout_ms;
-    member.rebalance_timeout_ms = rebalance_timeout(request);
-    member.joining = Some(ticket);
-});
+        // An earlier request of the member waits on a connection that the client has given up.
+        answer_join(member, ErrorCode::UnknownMemberId, out);
+        answer_sync(member, ErrorCode::RebalanceInProgress, out);
+        member.protocols = detached(&request.protocols);
+        member.session_timeout_ms = request.session_timeout_ms;
+        member.rebalance_timeout_ms = rebalance_timeout(request);
+        member.joining = Some(ticket);
+    });
 }
 
 /// Version 0 has no rebalance timeout. The session timeout serves for both.
@@ -297,7 +297,9 @@ fn has_room(group: &Group, request: &JoinGroupRequest, cx: Context<'_>) -> bool 
     let known = group.members.get(member);
     let room = match group.state {
         State::Empty => true,
-        State::PreparingRebalance => known.is_some_and(|member| member.joining.is_some()) || group.members.joining() < max,
+        State::PreparingRebalance => {
+            known.is_some_and(|member| member.joining.is_some()) || group.members.joining() < max
+        }
         State::CompletingRebalance | State::Stable => known.is_some() || group.members.len() < max,
     };
     let new: usize = request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len()).sum();

@@ -54,7 +54,6 @@ impl Member {
             .unwrap_or_default()
     }
 
-
     /// Whether a request has the same protocols in the same order with the same metadata.
     pub(crate) fn matches(&self, protocols: &[JoinGroupRequestProtocol]) -> bool {
         self.protocols.len() == protocols.len()

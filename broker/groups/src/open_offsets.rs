@@ -40,7 +40,8 @@ impl OpenOffsets {
 
     /// All offsets, ordered by producer id and then by place.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (i64, &Place, &Offset)> {
-        let places = self.by_producer.iter().flat_map(|(&producer, all)| all.iter().map(move |place| (producer, place)));
+        let places =
+            self.by_producer.iter().flat_map(|(&producer, all)| all.iter().map(move |place| (producer, place)));
         places.map(|(producer, place @ (group, topic, partition))| {
             (producer, place, &self.by_group[group][&((topic.clone(), *partition), producer)].offset)
         })

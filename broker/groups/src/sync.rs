@@ -109,12 +109,12 @@ impl Groups {
             .collect();
         for (member, response) in answers {
             group.members.update(&member, |member| {
-            if let Some(ticket) = member.syncing.take() {
-                out.reply(ticket, Reply::Sync(response));
-            }
-            // Its session may have ended without effect while its request waited.
-            heard_of(id, member, out);
-});
+                if let Some(ticket) = member.syncing.take() {
+                    out.reply(ticket, Reply::Sync(response));
+                }
+                // Its session may have ended without effect while its request waited.
+                heard_of(id, member, out);
+            });
         }
         let members = group.owners();
         out.observed.push(Obs::GenerationStarted { group: id.clone(), generation, members, end: -1 });

@@ -118,7 +118,6 @@ impl Groups {
         if generation == group.generation { Ok(()) } else { Err(ErrorCode::IllegalGeneration) }
     }
 
-
     /// Ends a producer's transaction, whose marker is in the log: its offsets become committed, or are dropped. Returns
     /// the committed offsets, by group, topic and partition.
     pub fn end_transaction(&mut self, producer_id: i64, commit: bool) -> Vec<(Str, Str, i32, i64)> {

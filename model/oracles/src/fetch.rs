@@ -65,7 +65,13 @@ fn limit(led: &Partition, isolation: i8) -> i64 {
 
 impl Sessions {
     /// Predicts the error and the partitions of the response to a consumer's fetch. `exchange` is that of `request`.
-    pub(crate) fn predict(&mut self, view: &View<'_>, request: &FetchRequest, exchange: &mut Exchange, open: &mut Open) {
+    pub(crate) fn predict(
+        &mut self,
+        view: &View<'_>,
+        request: &FetchRequest,
+        exchange: &mut Exchange,
+        open: &mut Open,
+    ) {
         if of_consumer(exchange).is_none() {
             return;
         }
@@ -203,7 +209,8 @@ impl Answered<'_> {
             let is_owed = position.told.is_some() || request.session_epoch <= 0;
             if !is_quiet && is_owed && self.partitions().all(|(named, _)| named != id) {
                 let offset = position.fetch_offset;
-                let text = format!("leaves it out of a response to a fetch from offset {offset}, although it has changed");
+                let text =
+                    format!("leaves it out of a response to a fetch from offset {offset}, although it has changed");
                 tally.record(view, Property::FetchSpec, || About::Partition(id), Err(text));
             }
         }

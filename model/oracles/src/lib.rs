@@ -51,8 +51,8 @@ use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
 pub use self::calls::{AutoCommitCall, CallChecks, ClientCall, Content};
 use self::exchange::Exchange;
-use self::open::Open;
 pub use self::images::Images;
+use self::open::Open;
 pub use self::responses::error_of;
 pub use self::rules::{BeliefRules, PartState, PartStep};
 pub use self::rules::{NodeView, Rules};
@@ -182,7 +182,9 @@ impl Oracles {
     /// A broker has closed a connection, or has learned of its end.
     pub fn closed(&mut self, conn: ConnId) {
         let Some(process) = self.processes.get_mut(conn.acceptor.index()) else { return };
-        process.open.close(conn);
+        if let Some(abandoned) = process.open.close(conn) {
+            process.groups.abandon(&abandoned);
+        }
     }
 
     /// A timer of a broker is about to fire.
@@ -266,7 +268,7 @@ impl Oracles {
         causes::look(view, &process.open, tally);
         fetch::look(view, &process.open, tally);
         let calm = calm.min(view.at.since(process.changed));
-        process.groups.look(view, calm, tally);
+        process.groups.look(view, calm, &process.open, tally);
         process.transactions.look(view, calm, tally);
     }
 

@@ -51,7 +51,13 @@ impl Open {
     }
 
     /// The exchange of a request that arrives now. `None` if its connection is unknown, or if it gets no response.
-    pub(crate) fn begin(&self, asked: Time, conn: ConnId, version: i16, request: &RequestBody) -> Option<Box<Exchange>> {
+    pub(crate) fn begin(
+        &self,
+        asked: Time,
+        conn: ConnId,
+        version: i16,
+        request: &RequestBody,
+    ) -> Option<Box<Exchange>> {
         if !request.has_response() {
             return None;
         }

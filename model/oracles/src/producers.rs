@@ -196,7 +196,9 @@ impl Producers {
                     self.appended.push((log, batch.base, sequence));
                 }
             }
-            Obs::TransactionMarked { partition, producer: (producer, epoch), committed, offset, leader_epoch, .. } => {
+            Obs::TransactionMarked {
+                partition, producer: (producer, epoch), committed, offset, leader_epoch, ..
+            } => {
                 let kind = Kind::Marker { commits: committed };
                 self.partition_mut(partition).add(producer, Written { base: offset, leader_epoch, at, epoch, kind });
             }
@@ -239,7 +241,10 @@ impl Producers {
             let start = if from > 0 { prefix_len(all, |one| one.base < from) } else { 0 };
             all.range(start.min(end)..end)
         });
-        in_range.into_iter().flatten().filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
+        in_range
+            .into_iter()
+            .flatten()
+            .filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
     }
 
     /// Whether the transaction of the batch at `base` has committed.
@@ -330,9 +335,8 @@ impl Producers {
             let Some((error, base)) = sent.result else { continue };
             let finding = match view.led(sent.id) {
                 None => Ok(()),
-                Some(led) if error == E::None => {
-                    check_acks(request.acks, sent, base, led.high_watermark).and_then(|()| self.check_stored(view, sent, base))
-                }
+                Some(led) if error == E::None => check_acks(request.acks, sent, base, led.high_watermark)
+                    .and_then(|()| self.check_stored(view, sent, base)),
                 Some(_) => self.check_refusal(view, sent, error, exchange.asked),
             };
             tally.record(view, Property::ProducerSpec, || About::Partition(sent.id), finding);

@@ -1,6 +1,8 @@
 //! transaction-spec: the transaction coordinator of KIP-98, KIP-360 and KIP-890.
 
-use tribunal_contract::{SortedMap, Span, Time};
+use tribunal_contract::sorted::Change;
+use tribunal_contract::{SharedMap, SortedMap, Span, Time};
+use tribunal_coordinator::{At, TransactionCoordinator};
 use tribunal_model::{Entity, Property};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, ResponseBody, Str};
 use tribunal_transactions::State::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
@@ -13,14 +15,68 @@ use crate::{About, Finding, Tally, View};
 /// From here on a producer gets a new id instead of the next epoch, which is not specified.
 const EXHAUSTED: i16 = i16::MAX - 2;
 
+/// The partitions of `__transaction_state` that a broker has served after its last step.
 #[derive(Clone, Default)]
-pub(crate) struct Transactions(SortedMap<(i32, i32), SortedMap<Str, Known>>);
+pub(crate) struct Transactions(SortedMap<At, Shard>);
 
-#[derive(Clone)]
-struct Known {
-    state: Transaction,
+#[derive(Clone, Default)]
+struct Shard {
+    /// A copy of the coordinator's map. The coordinator can only replace an entry that it shares with the copy, so comparing the
+    /// entries that they do not share finds every change.
+    states: SharedMap<Str, Transaction>,
+    /// It has the keys of `states`.
+    times: SortedMap<Str, Times>,
+}
+
+#[derive(Clone, Copy)]
+struct Times {
     changed: Time,
+    /// When the transaction that is open was first seen.
     opened: Time,
+}
+
+impl Shard {
+    /// Checks each transactional id whose state in `now` is another, and takes those states over.
+    fn follow(
+        &mut self,
+        view: &View<'_>,
+        now: &SharedMap<Str, Transaction>,
+        requests: Requests<'_>,
+        tally: &mut Tally,
+    ) {
+        for Change { key: id, old, new } in now.changes_since(&self.states) {
+            let entity = Entity::Transaction(id.clone());
+            if let Some(old) = old {
+                let finding = change(view, old, new, requests.about(&entity));
+                tally.record(view, Property::TransactionSpec, || About::Entity(entity), finding);
+            }
+            let Some(new) = new else {
+                self.times.remove(id);
+                continue;
+            };
+            let is_same_transaction =
+                old.is_some_and(|old| old.entry.state == Ongoing && old.entry.started_ms == new.entry.started_ms);
+            let opened = if is_same_transaction { self.times[id].opened } else { view.at };
+            self.times.insert(id.clone(), Times { changed: view.at, opened });
+        }
+        self.states.clone_from(now);
+    }
+}
+
+/// The requests that a broker is serving, and those that it has answered in this step.
+#[derive(Clone, Copy)]
+struct Requests<'r> {
+    open: &'r Open,
+    done: &'r [Exchange],
+}
+
+impl<'r> Requests<'r> {
+    fn about<'e>(self, entity: &'e Entity) -> impl Iterator<Item = &'e Exchange>
+    where
+        'r: 'e,
+    {
+        self.open.acting(entity, self.done).chain(self.open.dormant(entity))
+    }
 }
 
 fn state<'a>(view: &View<'a>, id: &Str) -> Option<&'a Transaction> {
@@ -238,47 +294,42 @@ fn change<'e>(
 
 impl Transactions {
     pub(crate) fn stepped(&mut self, view: &View<'_>, open: &Open, done: &[Exchange], tally: &mut Tally) {
-        let Some(runtime) =
-            view.broker.transaction_coordinator().filter(|runtime| runtime.partitions().next().is_some())
-        else {
-            return;
-        };
-        let mut record = |id: &Str, finding| {
-            tally.record(view, Property::TransactionSpec, || About::Entity(Entity::Transaction(id.clone())), finding)
-        };
-        let asked = |id: Str| {
-            let entity = Entity::Transaction(id);
-            let done = done.iter().filter(|one| one.is_about(&entity));
-            let conns = Vec::from_iter(open.acting(&entity, &[]).chain(open.dormant(&entity)).map(|one| one.conn));
-            Vec::from_iter(done.chain(conns.into_iter().filter_map(|conn| open.first(conn)))).into_iter()
-        };
-        for (log, epoch, _) in runtime.partitions() {
-            let Some(all) = runtime.state(log.partition) else { continue };
-            let known = self.0.entry((log.partition, epoch)).or_default();
-            if known.iter().map(|(id, known)| (id, &known.state)).eq(all.iter()) {
-                continue;
-            }
-            for (id, known) in known.iter().filter(|(id, known)| all.get(id) != Some(&known.state)) {
-                record(id, change(view, &known.state, all.get(id), asked(id.clone())));
-            }
-            known.retain(|id, _| all.get(id).is_some());
-            for (id, state) in all.iter() {
-                let before = known.get(id);
-                if before.is_none_or(|before| before.state != *state) {
-                    let opened = before
-                        .filter(|before| {
-                            (before.state.entry.state, before.state.entry.started_ms)
-                                == (Ongoing, state.entry.started_ms)
-                        })
-                        .map_or(view.at, |before| before.opened);
-                    known.insert(id.clone(), Known { state: state.clone(), changed: view.at, opened });
-                }
-            }
+        let Some(runtime) = view.broker.transaction_coordinator() else { return };
+        let requests = Requests { open, done };
+        if !self.is_current(runtime) {
+            self.follow(view, runtime, requests, tally);
         }
         for exchange in done {
-            if let Some(Entity::Transaction(id)) = &exchange.entity {
-                record(id, check(view, exchange, id, asked(id.clone()).count() == 1));
+            if let Some(entity @ Entity::Transaction(id)) = &exchange.entity
+                && runtime.partitions().next().is_some()
+            {
+                let finding = check(view, exchange, id, requests.about(entity).count() == 1);
+                tally.record(view, Property::TransactionSpec, || About::Entity(entity.clone()), finding);
             }
+        }
+    }
+
+    /// Whether the coordinator serves the same partitions as after the last step, and has touched none of their states.
+    fn is_current(&self, runtime: &TransactionCoordinator) -> bool {
+        let mut seen = self.0.iter();
+        let are_same = runtime.states().all(|(at, all)| {
+            seen.next().is_some_and(|(seen_at, shard)| *seen_at == at && shard.states.is_clone_of(all.by_id()))
+        });
+        are_same && seen.next().is_none()
+    }
+
+    /// Checks the changes in each partition that the coordinator serves, and forgets the other partitions.
+    fn follow(&mut self, view: &View<'_>, runtime: &TransactionCoordinator, requests: Requests<'_>, tally: &mut Tally) {
+        let mut served = 0;
+        for (at, all) in runtime.states() {
+            let shard = self.0.entry(at).or_default();
+            if !shard.states.is_clone_of(all.by_id()) {
+                shard.follow(view, all.by_id(), requests, tally);
+            }
+            served += 1;
+        }
+        if self.0.len() > served {
+            self.0.retain(|seen, _| runtime.states().any(|(at, _)| at == *seen));
         }
     }
 
@@ -287,7 +338,8 @@ impl Transactions {
         let cfg = &view.broker.config().transactions;
         let partitions = view.broker.transaction_coordinator().into_iter().flat_map(|runtime| runtime.partitions());
         for (log, epoch, _) in partitions.filter(|(log, _, is_settled)| *is_settled && view.is_writable(*log)) {
-            for (id, Known { state, changed, opened }) in self.0.get(&(log.partition, epoch)).into_iter().flatten() {
+            let Some(shard) = self.0.get(&At { partition: log.partition, epoch }) else { continue };
+            for ((id, state), Times { changed, opened }) in shard.states.iter().zip(shard.times.values()) {
                 let (retry, skew) = (cfg.abort_interval.as_millis() as i64, view.skew.as_millis() as i64);
                 let is_overdue = |view: &View<'_>, calm| match state.entry.state {
                     _ if !state.unmarked.is_empty() => false,

@@ -8,8 +8,7 @@ use tribunal_contract::{SharedMap, SortedSet};
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
 use crate::consumer::index::MemberIndex;
-use crate::consumer::member::{ConsumerMember, Partitions, Progress};
-
+use crate::consumer::member::{ConsumerMember, Partitions};
 
 /// The state of a group of the consumer protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -146,7 +145,9 @@ impl ConsumerGroup {
             }
             GroupRecord::ConsumerGroup(_, None) => *self = ConsumerGroup::default(),
             GroupRecord::PartitionMetadata(_, value) => self.has_old_metadata = value.is_some(),
-            GroupRecord::ConsumerMember(key, Some(value)) => self.describe(&key.member, |member| member.describe_from(value)),
+            GroupRecord::ConsumerMember(key, Some(value)) => {
+                self.describe(&key.member, |member| member.describe_from(value))
+            }
             GroupRecord::ConsumerMember(key, None) => return self.remove_member(&key.member),
             GroupRecord::TargetEpoch(_, Some(value)) => self.target_epoch = value.assignment_epoch,
             GroupRecord::TargetEpoch(_, None) => self.target_epoch = -1,
@@ -155,7 +156,9 @@ impl ConsumerGroup {
                 self.target.insert(key.member.clone(), Arc::new(super::records::partitions(partitions)));
             }
             GroupRecord::TargetAssignment(key, None) => return self.target.remove(&key.member).is_some(),
-            GroupRecord::CurrentAssignment(key, Some(value)) => self.place(&key.member, |member| member.place_from(value)),
+            GroupRecord::CurrentAssignment(key, Some(value)) => {
+                self.place(&key.member, |member| member.place_from(value))
+            }
             GroupRecord::CurrentAssignment(key, None) if !self.members.contains_key(&key.member) => return false,
             GroupRecord::CurrentAssignment(key, None) => self.place(&key.member, ConsumerMember::unplace),
             GroupRecord::RegularExpression(key, Some(value)) => {

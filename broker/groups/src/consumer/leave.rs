@@ -8,8 +8,8 @@ use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroup
 use tribunal_protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
 use crate::consumer::draft::Draft;
-use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::heartbeat::{AWAY, Refusal};
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::records;
 use crate::consumer::topics::Topics;
 use crate::groups::{Context, Groups};

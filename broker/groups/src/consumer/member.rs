@@ -90,4 +90,3 @@ impl ConsumerMember {
         self.progress == Progress::Stable && self.epoch == epoch
     }
 }
-

@@ -9,8 +9,8 @@ use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
 use crate::consumer::draft::{Classic, Draft};
-use crate::consumer::member::{ClassicPart, ConsumerMember, Partitions, Progress};
 use crate::consumer::heartbeat::Refusal;
+use crate::consumer::member::{ClassicPart, ConsumerMember, Partitions, Progress};
 use crate::consumer::records;
 use crate::consumer_protocol::{self as wire, Subscription};
 use crate::group::{Group, State};

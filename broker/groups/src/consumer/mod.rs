@@ -30,6 +30,6 @@ mod topics;
 
 pub use draft::Classic;
 pub use group::{ConsumerGroup, Matched, Phase};
-pub use member::{ClassicPart, ConsumerMember, Partitions, Progress};
 pub use heartbeat::refused as refuse_heartbeat;
+pub use member::{ClassicPart, ConsumerMember, Partitions, Progress};
 pub use topics::Topics;

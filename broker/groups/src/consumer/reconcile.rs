@@ -10,8 +10,8 @@ use tribunal_protocol::{ErrorCode, Str, Uuid};
 use crate::consumer::assignor::{Subscriber, assign};
 use crate::consumer::draft::Draft;
 use crate::consumer::group::{ConsumerGroup, Matched};
-use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::heartbeat::Refusal;
+use crate::consumer::member::{ConsumerMember, Partitions, Progress};
 use crate::consumer::{records, topics};
 use crate::out::{Alarm, Out};
 

@@ -6,7 +6,8 @@ use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::messages::join_group_response::JoinGroupResponse;
 use tribunal_protocol::{Bytes, ErrorCode as E, RequestBody as R, ResponseBody, Str};
 
-use super::Step;
+use super::state::State;
+use super::step::Step;
 use crate::Finding;
 
 /// What earlier steps of a group have left open.
@@ -60,7 +61,7 @@ pub(super) fn check(step: &Step<'_>, Pending { assignment, downgraded }: &mut Pe
         match (&exchange.request, &exchange.response) {
             // A response of a consumer group may arrive after its downgrade.
             _ if exchange.predicted.error.is_none() => {}
-            (_, Some(ResponseBody::JoinGroup(response))) => joined(new, response)?,
+            (_, Some(ResponseBody::JoinGroup(response))) => joined(step.new, new, response)?,
             (R::SyncGroup(request), Some(ResponseBody::SyncGroup(response))) => {
                 require!(
                     (new.state, new.generation) == (Phase::Stable, request.generation_id)
@@ -86,7 +87,8 @@ fn is_same(group: &Group, id: &Str, request: &JoinGroupRequest) -> bool {
 
 fn rebalance(step: &Step<'_>, old: &Group, new: &Group, is_downgraded: bool) -> Finding {
     let rebalances = new.state == Phase::PreparingRebalance || new.generation != old.generation;
-    let mut is_due = Some(!old.members.keys().eq(new.members.keys()));
+    let has_other_members = step.new.classic_changes(step.old).any(|one| one.old.is_none() || one.new.is_none());
+    let mut is_due = Some(has_other_members);
     match step.only().map(|one| (one, &one.request)) {
         Some((one, R::JoinGroup(request))) if one.takes_effect() => {
             let id = request
@@ -133,7 +135,8 @@ fn rebalance(step: &Step<'_>, old: &Group, new: &Group, is_downgraded: bool) -> 
     Ok(())
 }
 
-fn joined(group: &Group, response: &JoinGroupResponse) -> Finding {
+/// Checks a successful response to JoinGroup. `group` is the classic group of `state`.
+fn joined(state: &State, group: &Group, response: &JoinGroupResponse) -> Finding {
     let id = &response.member_id;
     require!(
         group.members.contains_key(id)
@@ -142,10 +145,7 @@ fn joined(group: &Group, response: &JoinGroupResponse) -> Finding {
         response.generation_id,
         response.protocol_name.as_deref().unwrap_or("none")
     );
-    let subscriptions = group.members.values().map(|one| {
-        Some((&one.id, &one.instance, &one.protocols.iter().find(|(name, _)| Some(name) == group.protocol.as_ref())?.1))
-    });
-    let Some(subscriptions) = subscriptions.collect::<Option<Vec<_>>>() else {
+    let Some(protocol) = group.protocol.as_ref().filter(|protocol| state.all_support(protocol)) else {
         return Err("chooses a protocol that a member does not support".to_owned());
     };
     if group.state == Phase::CompletingRebalance {
@@ -155,8 +155,12 @@ fn joined(group: &Group, response: &JoinGroupResponse) -> Finding {
             response.leader
         );
         let told = response.members.iter().map(|one| (&one.member_id, &one.group_instance_id, &one.metadata));
+        let subscriptions = group.members.values().filter_map(|one| {
+            let (_, metadata) = one.protocols.iter().find(|(name, _)| name == protocol)?;
+            Some((&one.id, &one.instance, metadata))
+        });
         require!(
-            told.eq(subscriptions.into_iter().filter(|_| response.leader == *id)),
+            if response.leader == *id { told.eq(subscriptions) } else { response.members.is_empty() },
             "tells {id} the wrong members: only the leader gets them, with their subscriptions"
         );
     } else {

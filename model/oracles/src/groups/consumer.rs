@@ -1,11 +1,13 @@
 //! The consumer protocol (KIP-848): epochs, the target assignment, and each member's way to it.
 
-use tribunal_contract::SortedSet;
+use std::collections::BTreeSet;
+
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_groups::{ConsumerGroup, ConsumerMember, Partitions};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use tribunal_protocol::{RequestBody as R, ResponseBody, Uuid};
+use tribunal_protocol::{RequestBody as R, ResponseBody, Str, Uuid};
 
-use super::Step;
+use super::step::Step;
 use crate::{Finding, View};
 
 type Set = SortedSet<(Uuid, i32)>;
@@ -29,10 +31,10 @@ fn held(member: &ConsumerMember) -> Set {
     flat(&member.assigned).into_iter().chain(flat(&member.revoking)).collect()
 }
 
-pub(super) fn check(step: &Step<'_>) -> Finding {
+pub(super) fn check(step: &Step<'_>, target: &mut CheckedTarget) -> Finding {
     let (Some(old), Some(new)) = (&step.old.consumer, &step.new.consumer) else { return Ok(()) };
     if old != new && step.asked.iter().all(|one| one.is_exact) {
-        epochs(old, new)?;
+        epochs(step, old, new)?;
     }
     let Some((exchange, R::ConsumerGroupHeartbeat(request))) =
         step.only().filter(|one| one.takes_effect()).map(|one| (one, &one.request))
@@ -48,17 +50,15 @@ pub(super) fn check(step: &Step<'_>) -> Finding {
         return Ok(());
     };
     let before = old.members.get(id);
-    let topics = request
-        .subscribed_topic_names
-        .as_ref()
-        .map(|names| names.iter().cloned().collect())
-        .or(before.map(|one| one.topics.clone()));
+    let keeps_topics = match &request.subscribed_topic_names {
+        Some(names) => SortedSet::from_iter(names).into_iter().eq(&member.topics),
+        None => before.is_none_or(|before| before.topics == member.topics),
+    };
     require!(
-        topics.is_none_or(|topics| topics == member.topics)
-            && [-1, member.rebalance_timeout_ms].contains(&request.rebalance_timeout_ms),
+        keeps_topics && [-1, member.rebalance_timeout_ms].contains(&request.rebalance_timeout_ms),
         "does not keep the subscription or the timeout of {id}"
     );
-    let taken = target(step.view, new)?;
+    target.check(step.view, new)?;
     let (goal, assigned, owned) =
         (new.target.get(id).map(|one| flat(one)).unwrap_or_default(), flat(&member.assigned), owned(request));
     let may_own =
@@ -76,11 +76,13 @@ pub(super) fn check(step: &Step<'_>) -> Finding {
             member.previous_epoch
         );
         // What it has just revoked is free only at its next heartbeat.
+        let revoked = flat(&before.revoking);
+        let is_taken = |partition| step.new.index.held.count(partition) > 0 || revoked.contains(partition);
         match member.revoking.is_empty() {
             true => require!(
                 member.epoch == new.target_epoch
                     && assigned.is_subset(&goal)
-                    && Set::from_iter(goal.difference(&taken).copied()).is_subset(&flat(&before.revoking)),
+                    && goal.difference(&assigned).all(is_taken),
                 "does not bring {id} to its target of epoch {}",
                 new.target_epoch
             ),
@@ -108,13 +110,21 @@ pub(super) fn check(step: &Step<'_>) -> Finding {
     Ok(())
 }
 
-fn epochs(old: &ConsumerGroup, new: &ConsumerGroup) -> Finding {
-    let [before, now] = [old, new].map(|group| {
-        let subscribers = group.members.iter().map(|(id, one)| {
-            (one.instance.as_ref().unwrap_or(id), &one.topics, one.pattern.as_ref().filter(|text| !text.is_empty()))
-        });
-        SortedSet::from_iter(subscribers.filter(|(_, topics, pattern)| !topics.is_empty() || pattern.is_some()))
-    });
+/// What a member subscribes to, under its instance id or else its member id. `None` if it subscribes to nothing.
+fn subscription<'m>(id: &'m Str, member: &'m ConsumerMember) -> Option<(&'m Str, &'m BTreeSet<Str>, Option<&'m Str>)> {
+    let pattern = member.pattern.as_ref().filter(|text| !text.is_empty());
+    let subscribes = !member.topics.is_empty() || pattern.is_some();
+    subscribes.then(|| (member.instance.as_ref().unwrap_or(id), &member.topics, pattern))
+}
+
+/// Checks that the group epoch grows when the subscriptions change, and not without a cause.
+fn epochs(step: &Step<'_>, old: &ConsumerGroup, new: &ConsumerGroup) -> Finding {
+    // Members that have not changed would add the same to both sets.
+    let (mut before, mut now) = (SortedSet::new(), SortedSet::new());
+    for change in step.new.consumer_changes(step.old) {
+        before.extend(change.old.and_then(|member| subscription(change.key, member)));
+        now.extend(change.new.and_then(|member| subscription(change.key, member)));
+    }
     require!(
         new.epoch > old.epoch || new.epoch == old.epoch && before == now,
         "goes from epoch {} to {}, although members or subscriptions have changed",
@@ -128,35 +138,77 @@ fn epochs(old: &ConsumerGroup, new: &ConsumerGroup) -> Finding {
     Ok(())
 }
 
-/// The target gives each subscribed partition to one subscriber. Returns the partitions that members hold.
-fn target(view: &View<'_>, group: &ConsumerGroup) -> Result<Set, String> {
-    let (mut wanted, mut given, mut taken) = (Set::new(), Set::new(), Set::new());
+/// The id and the number of partitions of each subscribed topic, by name.
+type Subscribed = SortedMap<Str, (Uuid, i32)>;
+
+/// The topics with which the target assignment was found right. `None` if it has to be checked again.
+///
+/// That result depends only on the epochs, the target, the subscriptions and these topics. So it holds until one of them changes.
+#[derive(Clone, Default)]
+pub(super) struct CheckedTarget(Option<Subscribed>);
+
+impl CheckedTarget {
+    /// Forgets the result if a step has changed the epochs, the target or the subscriptions.
+    pub(super) fn forget_if_changed(&mut self, step: &Step<'_>) {
+        let (Some(old), Some(new)) = (&step.old.consumer, &step.new.consumer) else { return self.0 = None };
+        let has_same_epochs = old.epoch == new.epoch && old.target_epoch == new.target_epoch;
+        let has_same_subscriptions = step.new.consumer_changes(step.old).all(|change| {
+            change.old.zip(change.new).is_some_and(|(old, new)| old.topics == new.topics && old.pattern == new.pattern)
+        });
+        if !(has_same_epochs && has_same_subscriptions && old.target == new.target && old.patterns == new.patterns) {
+            self.0 = None;
+        }
+    }
+
+    fn check(&mut self, view: &View<'_>, group: &ConsumerGroup) -> Finding {
+        let is_current = |topics: &Subscribed| topics.iter().all(|(name, known)| find_topic(view, name) == *known);
+        if !self.0.as_ref().is_some_and(is_current) {
+            self.0 = Some(check_target(view, group)?);
+        }
+        Ok(())
+    }
+}
+
+/// The id of a topic and the number of its partitions. Both are zero if the broker does not know it.
+fn find_topic(view: &View<'_>, name: &Str) -> (Uuid, i32) {
+    (view.broker.replicas().and_then(|all| all.topic_id(name)).unwrap_or_default(), view.partitions(name))
+}
+
+/// Checks that the target gives each subscribed partition to one subscriber. Returns the subscribed topics.
+fn check_target(view: &View<'_>, group: &ConsumerGroup) -> Result<Subscribed, String> {
+    let mut subscribed = Subscribed::new();
+    // For each partition of a subscribed topic, whether a member has it in its target.
+    let mut given: SortedMap<Uuid, Vec<bool>> = SortedMap::new();
     for (id, member) in &group.members {
-        let matched =
-            member.pattern.iter().filter_map(|pattern| group.patterns.get(pattern)).flat_map(|matched| &matched.topics);
-        let topics: Set = member
-            .topics
-            .iter()
-            .chain(matched)
-            .map(|name| {
-                (view.broker.replicas().and_then(|all| all.topic_id(name)).unwrap_or_default(), view.partitions(name))
-            })
-            .collect();
-        for one in group.target.get(id).map(|one| flat(one)).unwrap_or_default() {
+        let matched = member.pattern.as_ref().and_then(|pattern| group.patterns.get(pattern));
+        let mut own_topics = Vec::new();
+        for name in member.topics.iter().chain(matched.into_iter().flat_map(|matched| &matched.topics)) {
+            let (topic, count) = *subscribed.entry(name.clone()).or_insert_with(|| find_topic(view, name));
+            given.entry(topic).or_insert_with(|| vec![false; count as usize]);
+            own_topics.push(topic);
+        }
+        for (topic, partitions) in group.target.get(id).into_iter().flat_map(|target| target.iter()) {
+            let flags = if own_topics.contains(topic) { given.get_mut(topic) } else { None };
             require!(
-                topics.iter().any(|(topic, count)| *topic == one.0 && one.1 < *count) && given.insert(one),
+                give(flags.map(Vec::as_mut_slice).unwrap_or_default(), partitions),
                 "has a partition in the target of {id} that it does not subscribe to, or that another one gets"
             );
         }
-        wanted.extend(topics);
-        taken.extend(held(member));
     }
-    let count: i32 = wanted.iter().map(|(_, count)| count).sum();
+    let count = given.values().map(Vec::len).sum::<usize>();
+    let assigned = given.values().flatten().filter(|is_given| **is_given).count();
     require!(
-        group.target_epoch == group.epoch && given.len() == count as usize,
-        "assigns {} of {count} subscribed partitions in epoch {}",
-        given.len(),
+        group.target_epoch == group.epoch && assigned == count,
+        "assigns {assigned} of {count} subscribed partitions in epoch {}",
         group.epoch
     );
-    Ok(taken)
+    Ok(subscribed)
+}
+
+/// Sets the flag of each partition. Returns false if one has no flag, or if its flag was set already.
+fn give(flags: &mut [bool], partitions: &BTreeSet<i32>) -> bool {
+    partitions.iter().all(|&partition| {
+        let flag = usize::try_from(partition).ok().and_then(|index| flags.get_mut(index));
+        flag.is_some_and(|is_given| !std::mem::replace(is_given, true))
+    })
 }

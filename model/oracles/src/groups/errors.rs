@@ -6,7 +6,7 @@ use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroup
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
-use super::State;
+use super::state::State;
 use crate::View;
 use crate::exchange::Exchange;
 
@@ -74,7 +74,7 @@ fn outcome(view: &View<'_>, state: &State, is_downgrading: bool, exchange: &Exch
             .first()
             .map_or((&request.member_id, None), |one| (&one.member_id, one.group_instance_id.as_ref()))
         {
-            (member, _) if classic.is_some_and(|group| group.pending().contains(member)) => Ok(()),
+            (member, _) if classic.is_some_and(|group| group.pending().contains_key(member)) => Ok(()),
             (member, Some(instance)) if member.is_empty() => {
                 unless(state.holder(instance).is_some(), E::UnknownMemberId)
             }
@@ -133,7 +133,7 @@ fn outcome(view: &View<'_>, state: &State, is_downgrading: bool, exchange: &Exch
         {
             Err(Some(E::NonEmptyGroup))
         }
-        R::DeleteGroups(_) | R::OffsetDelete(_) if *state == State::default() => Err(Some(E::GroupIdNotFound)),
+        R::DeleteGroups(_) | R::OffsetDelete(_) if state.is_absent() => Err(Some(E::GroupIdNotFound)),
         R::DeleteGroups(_) if classic.is_some_and(|group| group.state == Phase::Empty && !group.offsets.is_empty()) => {
             Ok(())
         }
@@ -142,22 +142,6 @@ fn outcome(view: &View<'_>, state: &State, is_downgrading: bool, exchange: &Exch
 }
 
 impl State {
-    /// Every member with its instance id, under either protocol.
-    pub(super) fn members(&self) -> impl Iterator<Item = (&Str, Option<&Str>)> {
-        let classic = self.classic.iter().flat_map(|group| &group.members).map(|(id, one)| (id, one.instance.as_ref()));
-        classic
-            .chain(self.consumer.iter().flat_map(|group| &group.members).map(|(id, one)| (id, one.instance.as_ref())))
-    }
-
-    pub(super) fn has(&self, member: &Str) -> bool {
-        self.classic.as_ref().is_some_and(|group| group.members.contains_key(member))
-            || self.consumer.as_ref().is_some_and(|group| group.members.contains_key(member))
-    }
-
-    pub(super) fn holder(&self, instance: &Str) -> Option<&Str> {
-        self.members().find(|(_, own)| *own == Some(instance)).map(|(id, _)| id)
-    }
-
     fn identify(&self, member: &Str, instance: Option<&Str>) -> Outcome {
         match instance {
             Some(instance) => unless(self.holder(instance).ok_or(E::UnknownMemberId)? == member, E::FencedInstanceId),
@@ -193,16 +177,16 @@ fn join(view: &View<'_>, state: &State, version: i16, request: &JoinGroupRequest
     unless(member.is_empty() || state.classic.is_some(), E::UnknownMemberId)?;
     let active = state.classic.as_ref().filter(|group| group.state != Phase::Empty);
     // During a rebalance the places go to those who join first.
-    let mut seated = active.into_iter().flat_map(|group| {
-        group.members.values().filter(|one| one.is_joining() || group.state != Phase::PreparingRebalance)
-    });
-    unless(
-        seated.clone().count() < cfg.max_size as usize || seated.any(|one| one.id == *member),
-        E::GroupMaxSizeReached,
-    )?;
+    let (seated, is_seated) = match active {
+        None => (0, false),
+        Some(group) if group.state == Phase::PreparingRebalance => {
+            (state.index.joining, group.members.get(member).is_some_and(|one| one.is_joining()))
+        }
+        Some(group) => (group.members.len(), group.members.contains_key(member)),
+    };
+    unless(seated < cfg.max_size as usize || is_seated, E::GroupMaxSizeReached)?;
     let fits = |group: &Group, name: &Str| {
-        group.protocol_type.as_ref() == Some(&request.protocol_type)
-            && group.members.values().all(|one| one.protocols.iter().any(|(own, _)| own == name))
+        group.protocol_type.as_ref() == Some(&request.protocol_type) && state.all_support(name)
     };
     unless(
         !request.protocol_type.is_empty()
@@ -211,7 +195,7 @@ fn join(view: &View<'_>, state: &State, version: i16, request: &JoinGroupRequest
     )?;
     match &request.group_instance_id {
         instance if member.is_empty() => unless(instance.is_some() || version < 4, E::MemberIdRequired),
-        None if state.classic.as_ref().is_some_and(|group| group.pending().contains(member)) => Ok(()),
+        None if state.classic.as_ref().is_some_and(|group| group.pending().contains_key(member)) => Ok(()),
         instance => state.identify(member, instance.as_ref()),
     }
 }
@@ -255,10 +239,11 @@ fn heartbeat(view: &View<'_>, state: &State, request: &ConsumerGroupHeartbeatReq
     }
     let Some(member) = group.members.get(id).filter(|_| epoch >= 0) else { return Ok(()) };
     // A member that has missed one response may repeat its request, if it claims nothing that it has lost.
-    let is_modest =
-        super::consumer::owned(request).is_some_and(|owned| owned.is_subset(&super::consumer::flat(&member.assigned)));
+    let is_modest = || {
+        super::consumer::owned(request).is_some_and(|owned| owned.is_subset(&super::consumer::flat(&member.assigned)))
+    };
     unless(
-        epoch == member.epoch || epoch == member.previous_epoch && epoch < member.epoch && is_modest,
+        epoch == member.epoch || epoch == member.previous_epoch && epoch < member.epoch && is_modest(),
         E::FencedMemberEpoch,
     )
 }

@@ -1,17 +1,21 @@
 //! A member leaves only by request, by replacement or by a timeout, and timeouts do fire.
 
-use tribunal_contract::{SortedMap, Span, Time};
-use tribunal_groups::{Progress, State as Phase};
-use tribunal_model::Property;
+use tribunal_contract::{IndexedMap, SortedSet, Span, Time};
+use tribunal_groups::{ConsumerMember, Progress, State as Phase};
+use tribunal_model::{Entity, Property};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
-use super::{State, Step};
+use super::state::State;
+use super::step::Step;
 use crate::exchange::Exchange;
+use crate::open::Open;
 use crate::{Finding, View};
 
 #[derive(Clone, Default)]
 pub(super) struct Clocks {
-    members: SortedMap<Str, Clock>,
+    members: IndexedMap<Str, Clock>,
+    /// The time of the group's last step. A member with a dormant request counts as touched then.
+    advanced: Time,
     /// When a classic group began to wait for joins or for syncs, and the least and greatest rebalance timeout since.
     phase: (Time, i32, i32),
     /// Whether it had a static member since. A group waits anew while only absent static members are left.
@@ -38,6 +42,18 @@ struct Clock {
 impl Clock {
     fn is_silent(&self, has_passed: &dyn Fn(Time, i32) -> bool, waits: bool) -> bool {
         has_passed(self.renewed.0, self.renewed.1) && (!waits || self.is_new && self.is_early)
+    }
+
+    /// Follows a step at the time `at`. `before` and `after` are the member, each only if it has to revoke partitions.
+    fn follow_revocation(&mut self, at: Time, before: Option<&ConsumerMember>, after: Option<&ConsumerMember>) {
+        let Some(member) = after else { return self.revoking = None };
+        let timeout = member.rebalance_timeout_ms;
+        let Some((since, last_change)) = self.revoking else {
+            self.patience = (timeout, timeout);
+            return self.revoking = Some((at, at));
+        };
+        self.patience = (self.patience.0.min(timeout), self.patience.1.max(timeout));
+        self.revoking = Some((since, if before == after { last_change } else { at }));
     }
 }
 
@@ -76,7 +92,50 @@ fn is_leaving(request: &R, id: &Str, instance: Option<&Str>) -> bool {
     }
 }
 
+/// The ids of the members of `state` that leave by a request.
+fn leavers<'r>(request: &'r R, state: &'r State) -> Vec<&'r Str> {
+    let mut named = Vec::new();
+    match request {
+        R::LeaveGroup(request) => {
+            named.push(&request.member_id);
+            for one in &request.members {
+                named.push(&one.member_id);
+                named.extend(one.group_instance_id.as_ref().and_then(|instance| state.holder(instance)));
+            }
+        }
+        R::ConsumerGroupHeartbeat(request) if request.member_epoch == -1 => named.push(&request.member_id),
+        _ => {}
+    }
+    named.retain(|id| state.has(id) && is_leaving(request, id, state.instance_of(id)));
+    named
+}
+
+/// Checks that a new member has asked to join, and that no other has its instance id.
+fn check_addition(step: &Step<'_>, id: &Str) -> Finding {
+    require!(
+        step.fresh().any(|one| matches!(one.request, R::JoinGroup(_) | R::ConsumerGroupHeartbeat(_))),
+        "adds member {id}, which has not asked"
+    );
+    require!(
+        step.new.instance_of(id).is_none_or(|instance| step.new.holders(instance).count() == 1),
+        "has two members with the instance id of {id}"
+    );
+    Ok(())
+}
+
 impl State {
+    /// The generation of a classic group, and whether it waits for joins.
+    fn classic_phase(&self) -> Option<(i32, bool)> {
+        let group = self.classic.as_ref().filter(|_| self.consumer.is_none())?;
+        Some((group.generation, group.state == Phase::PreparingRebalance))
+    }
+
+    /// A member of the consumer protocol, if it has to revoke partitions.
+    fn revoking(&self, id: &Str) -> Option<&ConsumerMember> {
+        let member = self.consumer.as_ref()?.members.get(id)?;
+        (member.progress == Progress::Revoking && member.classic.is_none()).then_some(member)
+    }
+
     fn session_ms(&self, view: &View<'_>, id: &Str) -> i32 {
         let classic = self.classic.as_ref().and_then(|group| Some(group.members.get(id)?.session_timeout_ms));
         let hosted = || Some(self.consumer.as_ref()?.members.get(id)?.classic.as_ref()?.session_timeout_ms);
@@ -95,78 +154,78 @@ impl Clocks {
     /// The clocks of a group that has just been loaded.
     pub(super) fn of(view: &View<'_>, state: &State) -> Clocks {
         let mut clocks = Clocks::default();
-        clocks.advance(
-            &Step {
-                view,
-                old: &State::default(),
-                new: state,
-                asked: Vec::new(),
-                markers: Vec::new(),
-                has_removed_topic: false,
-            },
-            true,
-        );
+        clocks.follow(view, &State::default(), state);
         clocks
     }
 
+    /// Checks that each member that has come or gone had a cause, and that a member that has asked to leave is gone.
     pub(super) fn check(&self, step: &Step<'_>) -> Finding {
-        let Step { view, old, new, .. } = *step;
-        for (id, instance) in old.members() {
-            let Some(clock) = self.members.get(id).filter(|_| !new.has(id)) else {
-                require!(
-                    !step.only().is_some_and(|one| one.takes_effect() && is_leaving(&one.request, id, instance)),
-                    "keeps member {id}, which has left"
-                );
-                continue;
-            };
-            let is_asked = step.fresh().any(|one| {
-                is_leaving(&one.request, id, instance)
-                    || sender(&one.request).is_some_and(|(own, of)| {
-                        instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
-                    })
+        let Step { old, new, .. } = *step;
+        if let Some(only) = step.only().filter(|one| one.takes_effect()) {
+            for id in leavers(&only.request, old) {
+                require!(!new.has(id), "keeps member {id}, which has left");
+            }
+        }
+        let mut removed = new.changed_members(old).filter(|id| !new.has(id));
+        removed.try_for_each(|id| self.check_removal(step, id))?;
+        let mut added = new.changed_members(old).filter(|id| !old.has(id));
+        added.try_for_each(|id| check_addition(step, id))
+    }
+
+    /// Checks that a member is gone by request, by replacement or by a timeout.
+    fn check_removal(&self, step: &Step<'_>, id: &Str) -> Finding {
+        let Step { view, old, .. } = *step;
+        let Some(clock) = self.members.get(id) else { return Ok(()) };
+        let instance = old.instance_of(id);
+        let is_asked = step.fresh().any(|one| {
+            let is_displaced = sender(&one.request).is_some_and(|(own, of)| {
+                instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
             });
-            let is_slow = |has_passed: &dyn Fn(Time, i32) -> bool| match old
-                .consumer
-                .as_ref()
-                .and_then(|group| group.members.get(id))
-            {
-                Some(member) if member.classic.is_some() => has_passed(self.phase.0, member.rebalance_timeout_ms),
-                Some(_) => clock.revoking.is_some_and(|(since, _)| has_passed(since, clock.patience.0)),
-                None => {
-                    let is_joining = old.classic.as_ref().is_some_and(|group| group.state == Phase::PreparingRebalance);
-                    has_passed(self.phase.0, self.phase.1)
-                        && if is_joining { instance.is_none() && !old.waits(id) } else { !clock.has_synced }
-                }
-            };
-            let is_due = |has_passed: &dyn Fn(Time, i32) -> bool| {
-                clock.is_silent(has_passed, old.waits(id)) || is_slow(has_passed)
-            };
-            require!(
-                is_asked
-                    || is_due(&|since, millis| view.has_passed(since, millis))
-                    || is_due(&|since, millis| view.excuses_timer(Property::MembershipSpec, since, millis)),
-                "evicts member {id} without a cause, {} ms into a session of {} ms",
-                view.at.since(clock.renewed.0).as_millis(),
-                clock.renewed.1
-            );
-        }
-        for (id, instance) in new.members().filter(|(id, _)| !old.has(id)) {
-            require!(
-                step.fresh().any(|one| matches!(one.request, R::JoinGroup(_) | R::ConsumerGroupHeartbeat(_))),
-                "adds member {id}, which has not asked"
-            );
-            require!(
-                instance.is_none() || new.members().filter(|(_, own)| *own == instance).count() == 1,
-                "has two members with the instance id of {id}"
-            );
-        }
+            is_displaced || is_leaving(&one.request, id, instance)
+        });
+        let is_due = |has_passed: &dyn Fn(Time, i32) -> bool| {
+            clock.is_silent(has_passed, old.waits(id)) || self.is_slow(old, id, clock, has_passed)
+        };
+        require!(
+            is_asked
+                || is_due(&|since, millis| view.has_passed(since, millis))
+                || is_due(&|since, millis| view.excuses_timer(Property::MembershipSpec, since, millis)),
+            "evicts member {id} without a cause, {} ms into a session of {} ms",
+            view.at.since(clock.renewed.0).as_millis(),
+            clock.renewed.1
+        );
         Ok(())
+    }
+
+    /// Whether a member has used up its rebalance timeout: to revoke partitions, to join or to sync. `has_passed` says whether
+    /// so many milliseconds have passed since a time.
+    fn is_slow(&self, state: &State, id: &Str, clock: &Clock, has_passed: &dyn Fn(Time, i32) -> bool) -> bool {
+        let (phase_began, least_timeout, _) = self.phase;
+        match state.consumer.as_ref().and_then(|group| group.members.get(id)) {
+            Some(member) if member.classic.is_some() => has_passed(phase_began, member.rebalance_timeout_ms),
+            Some(_) => clock.revoking.is_some_and(|(since, _)| has_passed(since, clock.patience.0)),
+            None => {
+                let awaits_joins = state.classic.as_ref().is_some_and(|group| group.state == Phase::PreparingRebalance);
+                // A static member need not join.
+                let is_missing =
+                    if awaits_joins { state.instance_of(id).is_none() && !state.waits(id) } else { !clock.has_synced };
+                has_passed(phase_began, least_timeout) && is_missing
+            }
+        }
+    }
+
+    /// Notes that a dormant request has ended without a response. Its member has counted as touched so far.
+    pub(super) fn end_wait(&mut self, exchange: &Exchange) {
+        if let Some(clock) = sender(&exchange.request).and_then(|(id, _)| self.members.get_mut(id)) {
+            clock.touched.0 = clock.touched.0.max(self.advanced);
+        }
     }
 
     pub(super) fn advance(&mut self, step: &Step<'_>, has_changed: bool) {
         if has_changed {
-            self.follow(step);
+            self.follow(step.view, step.old, step.new);
         }
+        self.advanced = step.view.at;
         for exchange in &step.asked {
             let Some((id, clock)) = sender(&exchange.request).and_then(|(id, _)| Some((id, self.members.get_mut(id)?)))
             else {
@@ -192,82 +251,70 @@ impl Clocks {
         }
     }
 
-    fn follow(&mut self, &Step { view, old, new, .. }: &Step<'_>) {
-        let phase = |state: &State| {
-            state
-                .classic
-                .as_ref()
-                .filter(|_| state.consumer.is_none())
-                .map(|group| (group.generation, group.state == Phase::PreparingRebalance))
-        };
-        let timeout = new
-            .classic
-            .iter()
-            .flat_map(|group| group.members.values())
-            .map(|one| one.rebalance_timeout_ms)
-            .max()
-            .unwrap_or(0);
-        let is_next = phase(old) != phase(new);
+    /// Follows a change of the members, the epochs or the phase.
+    fn follow(&mut self, view: &View<'_>, old: &State, new: &State) {
+        let timeout = new.rebalance_timeout_ms();
+        let is_next = old.classic_phase() != new.classic_phase();
         self.phase = if is_next {
             (view.at, timeout, timeout)
         } else {
             (self.phase.0, self.phase.1.min(timeout), self.phase.2.max(timeout))
         };
-        self.had_static = self.had_static && !is_next || new.members().any(|(_, instance)| instance.is_some());
-        self.members.retain(|id, _| new.has(id));
-        for (id, _) in new.members() {
-            let (session, of_group) =
-                (new.session_ms(view, id), view.broker.config().groups.consumer.session_timeout_ms);
-            // A coordinator that loads a consumer group gives its classic members the group's session.
-            let (least, most) = if new.consumer.is_some() {
-                (session.min(of_group), session.max(of_group))
+        self.had_static = self.had_static && !is_next || new.has_static_member();
+        // While the phase and the protocol stay, a clock depends only on its own member.
+        let mut affected = SortedSet::from_iter(new.changed_members(old));
+        if is_next || old.consumer.is_some() != new.consumer.is_some() {
+            affected.extend(new.members());
+        }
+        for id in affected {
+            if new.has(id) {
+                self.follow_member(view, (old, new), id, is_next);
             } else {
-                (session, session)
-            };
-            let clock = self.members.entry(id.clone()).or_insert(Clock {
-                renewed: (view.at, least),
-                touched: (view.at, most),
-                is_new: true,
-                ..Clock::default()
-            });
-            (clock.renewed.1, clock.touched.1) = (clock.renewed.1.min(least), clock.touched.1.max(most));
-            if is_next || old.waits(id) {
-                clock.touched.0 = view.at;
+                self.members.remove(id);
             }
-            if old.waits(id) && !new.waits(id) && new.consumer.is_none() {
-                clock.renewed.0 = view.at;
-            }
-            clock.has_synced &= !is_next;
-            clock.is_new &= new.waits(id);
-            let [before, now] = [old, new].map(|state| {
-                state
-                    .consumer
-                    .as_ref()?
-                    .members
-                    .get(id)
-                    .filter(|one| one.progress == Progress::Revoking && one.classic.is_none())
-            });
-            if let Some(timeout) = now.map(|one| one.rebalance_timeout_ms) {
-                let (least, most) = clock.revoking.map_or((timeout, timeout), |_| clock.patience);
-                clock.patience = (least.min(timeout), most.max(timeout));
-            }
-            clock.revoking = now.map(|_| {
-                clock
-                    .revoking
-                    .map_or((view.at, view.at), |(since, last)| (since, if before == now { last } else { view.at }))
-            });
         }
     }
 
-    pub(super) fn look(&self, view: &View<'_>, calm: Span, state: &State) -> Finding {
+    /// Updates the clock of a member of `new`. `is_next` says that a classic group has entered another phase.
+    fn follow_member(&mut self, view: &View<'_>, (old, new): (&State, &State), id: &Str, is_next: bool) {
+        let session = new.session_ms(view, id);
+        // A coordinator that loads a consumer group gives its classic members the group's session.
+        let when_loaded =
+            if new.consumer.is_some() { view.broker.config().groups.consumer.session_timeout_ms } else { session };
+        let least = session.min(when_loaded);
+        let most = session.max(when_loaded);
+        let first = Clock { renewed: (view.at, least), touched: (view.at, most), is_new: true, ..Clock::default() };
+        let clock = self.members.entry(id.clone()).or_insert(first);
+        clock.renewed.1 = clock.renewed.1.min(least);
+        clock.touched.1 = clock.touched.1.max(most);
+        let (has_waited, waits) = (old.waits(id), new.waits(id));
+        if is_next || has_waited {
+            clock.touched.0 = view.at;
+        }
+        if has_waited && !waits && new.consumer.is_none() {
+            clock.renewed.0 = view.at;
+        }
+        clock.has_synced &= !is_next;
+        clock.is_new &= waits;
+        clock.follow_revocation(view.at, old.revoking(id), new.revoking(id));
+    }
+
+    /// Checks that the group's timeouts have fired. `open` has the waiting requests about `entity`, which is this group.
+    pub(super) fn look(&self, view: &View<'_>, calm: Span, state: &State, (open, entity): (&Open, &Entity)) -> Finding {
+        let is_asking =
+            |id: &Str| open.dormant(entity).any(|one| sender(&one.request).is_some_and(|(own, _)| own == id));
         for (id, clock) in &self.members {
-            require!(
-                state.waits(id) || !view.is_overdue(calm, clock.touched.0, clock.touched.1.into()),
-                "keeps member {id}, which has been silent for {} ms",
-                view.at.since(clock.touched.0).as_millis()
-            );
-            if let Some(((_, since), member)) =
-                clock.revoking.zip(state.consumer.as_ref().and_then(|group| group.members.get(id)))
+            let (touched, session_ms) = clock.touched;
+            if view.is_overdue(calm, touched, session_ms.into()) && !state.waits(id) {
+                let touched = if is_asking(id) { touched.max(self.advanced) } else { touched };
+                require!(
+                    !view.is_overdue(calm, touched, session_ms.into()),
+                    "keeps member {id}, which has been silent for {} ms",
+                    view.at.since(touched).as_millis()
+                );
+            }
+            if let Some((_, since)) = clock.revoking
+                && let Some(member) = state.consumer.as_ref().and_then(|group| group.members.get(id))
             {
                 require!(
                     member.epoch <= 0 || !view.is_overdue(calm, since, clock.patience.1.into()),

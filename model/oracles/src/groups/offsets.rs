@@ -1,12 +1,13 @@
 //! Committed offsets: the newest write counts, a transaction's only once it commits, and none goes without a cause.
 
 use tribunal_common::SaferPath;
-use tribunal_contract::{SortedMap, SortedSet, Span};
+use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_groups::{Offset, State as Phase};
 use tribunal_protocol::Uuid;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, ResponseBody, Str};
 
-use super::{Known, Place, State, Step};
+use super::state::{Place, State, changes};
+use super::step::Step;
 use crate::exchange::Exchange;
 use crate::{Finding, View};
 
@@ -36,8 +37,19 @@ impl State {
         self.classic.as_ref()?.offsets.get(topic)?.get(partition)
     }
 
+    /// The committed offsets that differ from those in `old`: each place with its old and its new offset.
+    fn offset_changes<'s>(
+        &'s self,
+        old: &'s State,
+    ) -> impl Iterator<Item = (Place, Option<&'s Offset>, Option<&'s Offset>)> {
+        let offsets = |state: &'s State| state.classic.as_ref().map(|group| &group.offsets);
+        changes(offsets(old), offsets(self)).flat_map(|topic| {
+            changes(topic.old, topic.new).map(move |one| ((topic.key.clone(), *one.key), one.old, one.new))
+        })
+    }
+
     fn is_unstable(&self, place: &Place) -> bool {
-        self.open.keys().any(|(own, _)| own == place)
+        self.open.iter_from(&(place.clone(), i64::MIN)).next().is_some_and(|((own, _), _)| own == place)
     }
 
     fn reads(&self, topic: &Str) -> bool {
@@ -138,8 +150,24 @@ pub(super) fn compare(exchange: &Exchange) -> Finding {
     Ok(())
 }
 
-/// The offsets in a request that a coordinator stores, with the producer id of a transactional one.
-fn commits(view: &View<'_>, request: &R) -> Vec<(Place, Option<i64>, Value)> {
+/// An offset that a request or a marker gives the coordinator to store. The partition comes first, since it compares fastest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Commit {
+    partition: i32,
+    topic: Str,
+    /// The producer id, if the offset stays open until the end of a transaction.
+    producer: Option<i64>,
+    value: Value,
+}
+
+impl Commit {
+    fn new((topic, partition): &Place, producer: Option<i64>, offset: &Offset) -> Commit {
+        Commit { partition: *partition, topic: topic.clone(), producer, value: value(offset) }
+    }
+}
+
+/// The offsets in a request that a coordinator stores.
+fn commits(view: &View<'_>, request: &R) -> Vec<Commit> {
     let mut all = Vec::new();
     macro_rules! take {
         ($topic:expr, $name:expr, $producer:expr) => {{
@@ -147,15 +175,9 @@ fn commits(view: &View<'_>, request: &R) -> Vec<(Place, Option<i64>, Value)> {
             let valid =
                 $topic.partitions.iter().filter(|one| $producer.is_some() || (0..count).contains(&one.partition_index));
             all.extend(valid.map(|one| {
-                (
-                    (name.clone(), one.partition_index),
-                    $producer,
-                    (
-                        one.committed_offset,
-                        one.committed_leader_epoch,
-                        one.committed_metadata.clone().unwrap_or_default(),
-                    ),
-                )
+                let metadata = one.committed_metadata.clone().unwrap_or_default();
+                let value = (one.committed_offset, one.committed_leader_epoch, metadata);
+                Commit { partition: one.partition_index, topic: name.clone(), producer: $producer, value }
             }));
         }};
     }
@@ -174,7 +196,7 @@ fn commits(view: &View<'_>, request: &R) -> Vec<(Place, Option<i64>, Value)> {
         }
         _ => {}
     }
-    all.retain(|(.., value)| {
+    all.retain(|Commit { value, .. }| {
         value.2.encode_utf16().count() <= view.broker.config().groups.offset_metadata_max_bytes as usize
     });
     all
@@ -188,125 +210,158 @@ pub(super) struct Order {
 }
 
 impl Order {
-    pub(super) fn check(&mut self, step: &Step<'_>, has_changed: bool) -> Finding {
-        let Step { view, old, new, .. } = *step;
-        for (place, _, sent) in step
-            .only()
-            .filter(|one| one.takes_effect() && matches!(one.request, R::OffsetCommit(_)))
-            .into_iter()
-            .flat_map(|one| commits(view, &one.request))
-        {
+    /// Checks what a step has done to the offsets. `is_changed` says whether its old and new state differ.
+    pub(super) fn check(&mut self, step: &Step<'_>, is_changed: bool) -> Finding {
+        match step.only().filter(|one| one.takes_effect()).map(|one| &one.request) {
+            Some(request @ R::OffsetCommit(_)) => self.check_stored(step, request)?,
+            Some(R::DeleteGroups(_)) => {
+                require!(step.new.offsets().next().is_none(), "keeps offsets of the deleted group")
+            }
+            _ => {}
+        }
+        let is_still_open = |(producer, _): &(i64, bool)| step.new.open_places(*producer).next().is_some();
+        require!(
+            !step.markers.iter().any(is_still_open) || step.requests().next().is_some(),
+            "keeps offsets pending after their transaction's marker"
+        );
+        if !is_changed {
+            return Ok(());
+        }
+        let mut written = requested_commits(step);
+        if step.asked.iter().any(|one| !one.is_exact || one.predicted.error.is_none()) {
+            self.open.clear();
+        }
+        self.check_ended(step, &mut written)?;
+        self.check_opened(step, &written)?;
+        check_committed(step, &written)
+    }
+
+    /// Checks that the coordinator has every offset of an OffsetCommit that it has accepted in this step.
+    fn check_stored(&mut self, step: &Step<'_>, request: &R) -> Finding {
+        let now_ms = step.view.now_ms;
+        for Commit { topic, partition, value: sent, .. } in commits(step.view, request) {
+            let place = (topic, partition);
+            let stored = step.new.offset(&place);
             require!(
-                new.offset(&place).is_some_and(|one| value(one) == sent && one.committed_ms == view.now_ms),
-                "accepts {} for {}/{}, but stores {}",
+                stored.is_some_and(|one| value(one) == sent && one.committed_ms == now_ms),
+                "accepts {} for {}/{partition}, but stores {}",
                 in_words(&sent),
                 place.0,
-                place.1,
-                new.offset(&place).map_or("nothing".to_owned(), |one| {
-                    format!("{}, committed {} ms ago", in_words(&value(one)), view.now_ms - one.committed_ms)
+                stored.map_or("nothing".to_owned(), |one| {
+                    format!("{}, committed {} ms ago", in_words(&value(one)), now_ms - one.committed_ms)
                 })
             );
             self.replace(&place, u64::MAX);
         }
-        if step.only().is_some_and(|one| one.takes_effect() && matches!(one.request, R::DeleteGroups(_))) {
-            require!(new.offsets().next().is_none(), "keeps offsets of the deleted group");
+        Ok(())
+    }
+
+    /// Checks the open offsets that are gone or whose marker was written. Adds those that a marker commits to `written`.
+    fn check_ended(&mut self, step: &Step<'_>, written: &mut SortedSet<Commit>) -> Finding {
+        let Step { old, new, .. } = *step;
+        let gone = new.open.changes_since(&old.open).filter(|change| change.new.is_none());
+        let mut ended = SortedSet::from_iter(gone.map(|change| change.key.clone()));
+        for &(producer, _) in &step.markers {
+            ended.extend(old.open_places(producer).map(|place| (place.clone(), producer)));
         }
-        require!(
-            step.markers.is_empty()
-                || !step.asked.is_empty()
-                || new.open.keys().all(|(_, producer)| step.markers.iter().all(|(of, _)| of != producer)),
-            "keeps offsets pending after their transaction's marker"
-        );
-        if !has_changed {
-            return Ok(());
-        }
-        let may_act = |one: &&&Exchange| {
-            one.is_new && matches!(one.predicted.error, None | Some(E::None))
-                || !one.is_exact
-                || matches!(one.request, R::TxnOffsetCommit(_))
-        };
-        let mut written: SortedSet<_> =
-            step.asked.iter().filter(may_act).flat_map(|one| commits(view, &one.request)).collect();
-        if step.asked.iter().any(|one| !one.is_exact || one.predicted.error.is_none()) {
-            self.open.clear();
-        }
-        let is_deleted = |place: &Place| {
-            step.has_removed_topic
-                || step.fresh().any(|one| match &one.request {
-                    R::DeleteGroups(_) => true,
-                    R::OffsetDelete(request) => {
-                        !old.reads(&place.0)
-                            && request.topics.iter().any(|topic| {
-                                topic.name == place.0
-                                    && topic.partitions.iter().any(|one| one.partition_index == place.1)
-                            })
-                    }
-                    _ => false,
-                })
-        };
-        for (key @ (place, producer), offset) in &old.open {
-            let (marker, (topic, partition)) = (step.markers.iter().find(|(of, _)| of == producer), place);
-            require!(
-                new.open.contains_key(key) || marker.is_some() || is_deleted(place),
-                "drops the offset of {topic}/{partition} in an open transaction"
-            );
-            let known = marker.and_then(|_| self.open.remove(key));
-            if marker.is_some_and(|(_, commits)| *commits) && known.is_none_or(|(is_replaced, _)| !is_replaced) {
-                require!(
-                    known.is_none() || step.markers.len() > 1 || new.offset(place) == Some(offset),
-                    "ignores offset {} of {topic}/{partition} of a committed transaction",
-                    offset.offset
-                );
-                written.insert((place.clone(), None, value(offset)));
-                self.replace(place, known.map_or(0, |(_, order)| order));
+        for key @ (place @ (topic, partition), producer) in &ended {
+            let Some((_, commits)) = step.markers.iter().find(|(of, _)| of == producer) else {
+                require!(is_deleted(step, place), "drops the offset of {topic}/{partition} in an open transaction");
+                continue;
+            };
+            let known = self.open.remove(key);
+            if !commits || known.is_some_and(|(is_replaced, _)| is_replaced) {
+                continue;
             }
-        }
-        for (key @ (place, producer), offset) in
-            new.open.iter().filter(|(key, offset)| old.open.get(key) != Some(offset))
-        {
+            let offset = &old.open[key].offset;
             require!(
-                written.contains(&(place.clone(), Some(*producer), value(offset))),
-                "has offset {} of {}/{} pending, which producer {producer} has not sent",
-                offset.offset,
-                place.0,
-                place.1
-            );
-            self.open.insert(key.clone(), (false, self.written));
-        }
-        self.written += 1;
-        for (place, offset) in new.offsets().filter(|(place, offset)| old.offset(place) != Some(offset)) {
-            require!(
-                written.contains(&(place.clone(), None, value(offset))),
-                "moves {}/{} to offset {}, which is not its newest commit",
-                place.0,
-                place.1,
+                known.is_none() || step.markers.len() > 1 || new.offset(place) == Some(offset),
+                "ignores offset {} of {topic}/{partition} of a committed transaction",
                 offset.offset
             );
-        }
-        for (place, offset) in old.offsets().filter(|(place, _)| new.offset(place).is_none()) {
-            require!(
-                is_deleted(&place) || old.expiry_ms(view, &place, offset).is_some_and(|due| due <= view.now_ms),
-                "removes the offset of {}/{} without a cause, {} ms after its commit",
-                place.0,
-                place.1,
-                view.now_ms - offset.committed_ms
-            );
+            written.insert(Commit::new(place, None, offset));
+            self.replace(place, known.map_or(0, |(_, order)| order));
         }
         Ok(())
     }
 
+    /// Checks that each open offset that is new or has changed is among those `written`, and notes its order.
+    fn check_opened(&mut self, step: &Step<'_>, written: &SortedSet<Commit>) -> Finding {
+        for change in step.new.open.changes_since(&step.old.open) {
+            let before = change.old.map(|open| &open.offset);
+            let Some(offset) = change.new.map(|open| &open.offset).filter(|now| before != Some(now)) else { continue };
+            let (place @ (topic, partition), producer) = change.key;
+            require!(
+                written.contains(&Commit::new(place, Some(*producer), offset)),
+                "has offset {} of {topic}/{partition} pending, which producer {producer} has not sent",
+                offset.offset
+            );
+            self.open.insert(change.key.clone(), (false, self.written));
+        }
+        self.written += 1;
+        Ok(())
+    }
+
+    /// Marks the open offsets of a place as replaced, if their order is below `before`.
     fn replace(&mut self, place: &Place, before: u64) {
-        self.open
-            .iter_mut()
-            .filter(|((own, _), _)| own == place)
-            .for_each(|(_, (is_replaced, order))| *is_replaced |= *order < before);
+        if self.open.is_empty() {
+            return;
+        }
+        for (_, (is_replaced, order)) in self.open.range_mut((place.clone(), i64::MIN)..=(place.clone(), i64::MAX)) {
+            *is_replaced |= *order < before;
+        }
     }
 }
 
-/// The offsets of an empty group do expire.
-pub(super) fn look(view: &View<'_>, calm: Span, Known { state, changed, .. }: &Known) -> Finding {
+/// The offsets of all requests that may have been carried out in a step.
+fn requested_commits(step: &Step<'_>) -> SortedSet<Commit> {
+    let may_act = |one: &&&Exchange| {
+        let is_accepted = one.is_new && matches!(one.predicted.error, None | Some(E::None));
+        is_accepted || !one.is_exact || matches!(one.request, R::TxnOffsetCommit(_))
+    };
+    step.asked.iter().filter(may_act).flat_map(|one| commits(step.view, &one.request)).collect()
+}
+
+/// Checks that each committed offset that has moved is among those `written`, and that none is gone without a cause.
+fn check_committed(step: &Step<'_>, written: &SortedSet<Commit>) -> Finding {
+    let Step { view, old, new, .. } = *step;
+    for (place, before, after) in new.offset_changes(old) {
+        let (topic, partition) = &place;
+        match (before, after) {
+            (_, Some(offset)) => require!(
+                written.contains(&Commit::new(&place, None, offset)),
+                "moves {topic}/{partition} to offset {}, which is not its newest commit",
+                offset.offset
+            ),
+            (Some(offset), None) => require!(
+                is_deleted(step, &place) || old.expiry_ms(view, &place, offset).is_some_and(|due| due <= view.now_ms),
+                "removes the offset of {topic}/{partition} without a cause, {} ms after its commit",
+                view.now_ms - offset.committed_ms
+            ),
+            (None, None) => {}
+        }
+    }
+    Ok(())
+}
+
+/// Whether a step may have deleted the offsets of a partition: with a topic, with the group, or by OffsetDelete.
+fn is_deleted(step: &Step<'_>, (name, partition): &Place) -> bool {
+    let deletes = |exchange: &Exchange| match &exchange.request {
+        R::DeleteGroups(_) => true,
+        R::OffsetDelete(request) => {
+            let mut named =
+                request.topics.iter().filter(|topic| topic.name == *name).flat_map(|topic| &topic.partitions);
+            named.any(|one| one.partition_index == *partition) && !step.old.reads(name)
+        }
+        _ => false,
+    };
+    step.has_removed_topic || step.fresh().any(deletes)
+}
+
+/// The offsets of an empty group do expire. `changed` is when its members, epochs or phase last changed.
+pub(super) fn look(view: &View<'_>, calm: Span, state: &State, changed: Time) -> Finding {
     let period = view.broker.config().groups.offsets_retention_check.as_millis() as i64;
-    if state.members().next().is_none() && state.open.is_empty() && view.is_overdue(calm, *changed, period) {
+    if state.members().next().is_none() && state.open.is_empty() && view.is_overdue(calm, changed, period) {
         for (place, offset) in state.offsets() {
             require!(
                 state.expiry_ms(view, &place, offset).is_none_or(|due| view.now_ms - due <= 2 * period),
