@@ -23,6 +23,7 @@
 //! | the cluster serves again after it was healed, and its clients catch up | `progress.rs`, `recovery` |
 //! | the member ids of static members across coordinators | `static_members.rs` |
 //! | counts of observations, for `sometimes` | `reached.rs` |
+//! | what checks keep for each partition, and for each record | `partition_map.rs`, `packed.rs` |
 //! | conformance to the abstract model of KIP-320 | `refinement.rs` |
 //!
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
@@ -44,6 +45,8 @@ mod listeners;
 mod names;
 mod objectives;
 mod outboxes;
+mod packed;
+mod partition_map;
 pub mod processes;
 mod program;
 mod progress;

@@ -1,13 +1,15 @@
 //! The names of nodes, partitions and times in the sentences of violations.
 
 use tribunal_common::{METADATA_LOG, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
 /// The names of topics and nodes, and the time at which the run began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    topics: SortedMap<Uuid, String>,
+    topics: IndexedMap<Uuid, String>,
+    /// The ids of all topics with each name.
+    ids: IndexedMap<String, SortedSet<Uuid>>,
     nodes: SortedMap<NodeId, String>,
     origin: Time,
 }
@@ -26,7 +28,11 @@ impl Names {
 
     /// Names a topic. Topic ids exist only after the topic is created, so worlds call this during the run.
     pub fn topic(&mut self, topic: Uuid, name: &str) {
-        self.topics.insert(topic, name.to_owned());
+        let former_name = self.topics.insert(topic, name.to_owned());
+        if let Some(ids) = former_name.and_then(|former| self.ids.get_mut(&former)) {
+            ids.remove(&topic);
+        }
+        self.ids.entry(name.to_owned()).or_default().insert(topic);
     }
 
     /// Gives a node a name other than `b<id>`: `producer 1`, say.
@@ -59,12 +65,12 @@ impl Names {
 
     /// The id of the topic with this name. `None` if it is not known.
     pub fn id_of(&self, topic: &str) -> Option<Uuid> {
-        self.ids_of(topic).next()
+        self.ids.get(topic)?.first().copied()
     }
 
     /// The ids of all topics that have had this name.
     pub(crate) fn ids_of(&self, topic: &str) -> impl Iterator<Item = Uuid> {
-        self.topics.iter().filter(move |(_, name)| *name == topic).map(|(id, _)| *id)
+        self.ids.get(topic).into_iter().flatten().copied()
     }
 
     /// The partition, as `orders/0`.

@@ -26,7 +26,7 @@ mod header;
 mod murmur2;
 mod records;
 mod rewrite;
-mod varint;
+pub mod varint;
 mod walk;
 mod xerial;
 

@@ -4,11 +4,14 @@ use bytes::BufMut;
 
 /// The error of a varint that does not end or is too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BadVarint;
+pub struct BadVarint;
 
 /// Reads a zigzag varint of at most 64 bits at `*at`, and moves `*at` behind it.
+///
+/// # Errors
+/// The bytes end within the varint, or it has more bits.
 #[inline(always)]
-pub(crate) fn read_i64(bytes: &[u8], at: &mut usize) -> Result<i64, BadVarint> {
+pub fn read_i64(bytes: &[u8], at: &mut usize) -> Result<i64, BadVarint> {
     read(|| {
         let byte = *bytes.get(*at).ok_or(BadVarint)?;
         *at += 1;
@@ -38,7 +41,7 @@ pub(crate) fn read_i32(bytes: &[u8], at: &mut usize) -> Result<i32, BadVarint> {
 }
 
 /// Writes a zigzag varint. Equal values of 32 and 64 bits have the same encoding.
-pub(crate) fn write(out: &mut impl BufMut, value: i64) {
+pub fn write(out: &mut impl BufMut, value: i64) {
     let mut rest = zigzag(value);
     while rest >= 0x80 {
         out.put_u8(rest as u8 | 0x80);

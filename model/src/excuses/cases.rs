@@ -221,13 +221,17 @@ impl Truth {
             let mut earlier = self.losses().filter(|(_, lost)| lost.since <= until);
             earlier.find(|(id, lost)| fits(*id, *lost)).map(|(id, lost)| Cause::Loss(id, lost))
         };
+        let loss_in = |id: TopicIdPartition, fits: &dyn Fn(Lost) -> bool| {
+            let lost = self.partition(id)?.lost()?;
+            (lost.since <= until && fits(lost)).then_some(Cause::Loss(id, lost))
+        };
         let clocks = |error: Span, most: Span| (Span::ZERO < most && error <= most).then_some(Cause::Clocks(most));
         match (rule, case) {
-            (Excuse::LostRecords, Case::Records(own, last)) => loss(&|id, lost| id == own && lost.from <= last),
+            (Excuse::LostRecords, Case::Records(own, last)) => loss_in(own, &|lost| lost.from <= last),
             (Excuse::LostRecords, Case::ReusedOffset(own, offset)) => {
-                loss(&|id, lost| id == own && (lost.from..lost.to).contains(&offset))
+                loss_in(own, &|lost| (lost.from..lost.to).contains(&offset))
             }
-            (Excuse::LostTransactionRecords, Case::TransactionsIn(own)) => loss(&|id, _| id == own),
+            (Excuse::LostTransactionRecords, Case::TransactionsIn(own)) => loss_in(own, &|_| true),
             (Excuse::LostDecision, Case::DecisionOf(name)) => loss(&|id, _| self.may_store_transaction(id, name)),
             (Excuse::LostDecision, Case::StoredState(name, at, end)) => {
                 loss(&|id, lost| self.may_store_transaction(id, Some(name)) && at <= lost.until && lost.from < end)

@@ -9,6 +9,8 @@ use tribunal_common::{BatchMark, ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 
 use super::{Records, UncleanElection};
+use crate::packed::{Packed, TimedOffset};
+use crate::partition_map::PartitionMap;
 use crate::{Excuse, Names, Property, RunEvent, Seen, Truth, Violation};
 
 /// One record of a partition. An offset alone names none, because after a loss it is given to another.
@@ -32,9 +34,9 @@ pub(crate) enum Origin {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Losses {
-    weak: Vec<NodeId>,
+    weak: SortedSet<NodeId>,
     pub(super) tombstone_lives: SortedMap<String, Span>,
-    partitions: SortedMap<TopicIdPartition, Partition>,
+    partitions: PartitionMap<Partition>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -49,7 +51,7 @@ struct Partition {
     unclean: SortedMap<i32, (Time, Option<Time>, Excuse)>,
     /// By leader epoch: what has permitted such an election, which can give it another excuse or none.
     permits: SortedMap<i32, UncleanElection>,
-    weakly_acknowledged: SortedSet<i64>,
+    weakly_acknowledged: OffsetSet,
     /// The offsets that were compacted elsewhere before a replica had them.
     missed: Vec<(NodeId, Time, Range<i64>)>,
     /// The end of the furthest compaction.
@@ -58,12 +60,26 @@ struct Partition {
     resets: Vec<(Time, i64)>,
 }
 
+/// A set of offsets, as a bit for each in words of 64.
+#[derive(Clone, Debug, Default)]
+struct OffsetSet(SortedMap<i64, u64>);
+
+impl OffsetSet {
+    fn insert(&mut self, offset: i64) {
+        *self.0.entry(offset.div_euclid(64)).or_default() |= 1 << offset.rem_euclid(64);
+    }
+
+    fn contains(&self, offset: i64) -> bool {
+        self.0.get(&offset.div_euclid(64)).is_some_and(|word| word & 1 << offset.rem_euclid(64) != 0)
+    }
+}
+
 /// The records of one leader epoch.
 #[derive(Clone, Debug)]
 struct Written {
     start: i64,
     /// Each new end, with the time at which the first replica reached it.
-    ends: Vec<(Time, i64)>,
+    ends: Packed<TimedOffset, 2>,
 }
 
 #[derive(Clone, Debug)]
@@ -82,22 +98,22 @@ struct Election {
 
 impl Written {
     fn from(start: i64) -> Written {
-        Written { start, ends: Vec::new() }
+        Written { start, ends: Packed::new() }
     }
 
     fn end(&self) -> i64 {
-        self.ends.last().map_or(self.start, |(_, end)| *end)
+        self.ends.last().map_or(self.start, |end| end.offset)
     }
 
     fn add(&mut self, at: Time, batch: &BatchMark) {
         if batch.last >= self.end() {
-            self.ends.push((at, batch.last + 1));
+            self.ends.push(TimedOffset { offset: batch.last + 1, at });
         }
     }
 
     fn time_of(&self, offset: i64) -> Option<Time> {
-        let (at, _) = self.ends.get(self.ends.partition_point(|(_, end)| *end <= offset))?;
-        (self.start <= offset).then_some(*at)
+        let end = self.ends.first_after(|end| end.offset <= offset)?;
+        (self.start <= offset).then_some(end.at)
     }
 }
 
@@ -201,29 +217,29 @@ impl Partition {
 
 impl Losses {
     pub(super) fn new(weak: Vec<NodeId>) -> Losses {
-        Losses { weak, ..Losses::default() }
+        Losses { weak: weak.into_iter().collect(), ..Losses::default() }
     }
 
     pub(super) fn note_election(&mut self, id: TopicIdPartition, epoch: i32, election: UncleanElection) {
-        let permits = &mut self.partitions.entry(id).or_default().permits;
+        let permits = &mut self.partitions.get_or_default(id).permits;
         permits.retain(|other, _| *other < epoch);
         permits.insert(epoch, election);
     }
 
     pub(super) fn last_known_leaders(&self) -> Vec<TopicIdPartition> {
-        let all = self.partitions.iter().flat_map(|(id, known)| known.permits.values().map(|one| (*id, *one)));
+        let all = self.partitions.iter().flat_map(|(id, known)| known.permits.values().map(move |one| (id, *one)));
         all.filter(|(_, one)| one.is_of_last_known_leader()).map(|(id, _)| id).collect()
     }
 
     pub(super) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {
         match obs {
             Obs::Appended { log, batch, .. } => {
-                let known = self.partitions.entry(*log).or_default();
+                let known = self.partitions.get_or_default(*log);
                 if batch.epoch < 0 {
                     return known.unplaced.entry(node).or_insert(Written::from(batch.base)).add(at, batch);
                 }
-                known.written.entry(batch.epoch).or_insert(Written::from(batch.base)).add(at, batch);
-                if truth.partition(*log).is_none() {
+                known.written.entry(batch.epoch).or_insert_with(|| Written::from(batch.base)).add(at, batch);
+                if truth.index_of(*log).is_none() {
                     known.last_epochs.insert(node, batch.epoch);
                     if known.elections.last().is_some_and(|last| last.epoch == batch.epoch) {
                         // The response to a retry may have an offset of the leader before.
@@ -232,15 +248,15 @@ impl Losses {
                 }
             }
             &Obs::LeaderStarted { partition, epoch, end } => {
-                let known = self.partitions.entry(partition).or_default();
+                let known = self.partitions.get_or_default(partition);
                 known.start_leader((at, node), epoch, end, truth.partition(partition));
             }
             // Kafka gives no high watermark below the log end with which a leader began (KIP-207).
             &Obs::HighWatermark { partition, value, leader: true } if truth.partition(partition).is_none() => {
-                self.partitions.entry(partition).or_default().bound_end(node, value, true)
+                self.partitions.get_or_default(partition).bound_end(node, value, true)
             }
             Obs::PartitionCommitted { state, .. } => {
-                let unclean = &mut self.partitions.entry(state.partition).or_default().unclean;
+                let unclean = &mut self.partitions.get_or_default(state.partition).unclean;
                 if state.unclean {
                     unclean.entry(state.leader_epoch).or_insert((at, None, Excuse::UncleanElection));
                 } else if !unclean.contains_key(&state.leader_epoch)
@@ -259,13 +275,13 @@ impl Losses {
                         Some((other, at, replica.log.common_end(&known.replica(node)?.log)..*to))
                     })
                 });
-                let known = self.partitions.entry(*log).or_default();
+                let known = self.partitions.get_or_default(*log);
                 known.cleaned = known.cleaned.max(*to);
                 known.missed.extend(replicas.filter(|(.., offsets)| !offsets.is_empty()));
             }
             // A power loss can take a replica back behind what others have compacted.
             Obs::FollowerStarted { partition, .. } | Obs::FollowerTruncated { partition, .. } => {
-                let known = self.partitions.entry(*partition).or_default();
+                let known = self.partitions.get_or_default(*partition);
                 known.unplaced.remove(&node);
                 known.missed.extend(
                     Some((node, at, truth.log_end(*partition, node)..known.cleaned))
@@ -273,7 +289,7 @@ impl Losses {
                 );
             }
             Obs::Client(ClientObs::Acknowledged { partition, offset, .. }) => {
-                let known = self.partitions.entry(*partition).or_default();
+                let known = self.partitions.get_or_default(*partition);
                 if self.weak.contains(&node) {
                     known.weakly_acknowledged.insert(*offset);
                 }
@@ -282,7 +298,7 @@ impl Losses {
                 }
             }
             Obs::Client(ClientObs::Reset { partition, offset, .. }) => {
-                self.partitions.entry(*partition).or_default().resets.push((at, *offset))
+                self.partitions.get_or_default(*partition).resets.push((at, *offset))
             }
             _ => {}
         }
@@ -290,8 +306,8 @@ impl Losses {
 
     /// The election that has lost a record which was acknowledged with `acks=1`.
     pub(super) fn unreplicated(&self, record: &Record, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&record.partition)?;
-        let is_weak = known.weakly_acknowledged.contains(&record.offset)
+        let known = self.partitions.get(record.partition)?;
+        let is_weak = known.weakly_acknowledged.contains(record.offset)
             && !matches!(record.origin, Origin::Seen { producer: Some(own), .. } if !self.weak.contains(&own));
         Some(known.taker(record, |_| is_weak)?.text(record.partition, names))
     }
@@ -300,7 +316,7 @@ impl Losses {
     pub(super) fn had_one_leader(&self, record: &Record) -> bool {
         // Polled brokers show an election later than clients feel it.
         const SEEN_WITHIN: Span = Span::from_secs(2);
-        let (Origin::Seen { sent, known, .. }, Some(own)) = (record.origin, self.partitions.get(&record.partition))
+        let (Origin::Seen { sent, known, .. }, Some(own)) = (record.origin, self.partitions.get(record.partition))
         else {
             return false;
         };
@@ -309,7 +325,7 @@ impl Losses {
 
     /// The election of this rule, or else any election outside the ISR, that has lost the record.
     pub(super) fn unclean(&self, rule: Option<Excuse>, record: &Record, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&record.partition)?;
+        let known = self.partitions.get(record.partition)?;
         let fits = |one: &Election| {
             known.unclean_epoch_of(one).is_some() && rule.is_none_or(|rule| known.is_excused_by(rule, one))
         };
@@ -320,7 +336,7 @@ impl Losses {
     /// accepts any, and the producer numbers them anew.
     pub(super) fn unclean_in_flight(&self, rule: Excuse, record: &Record, names: &Names) -> Option<String> {
         let Origin::Seen { sent, known: seen, producer: Some(producer) } = record.origin else { return None };
-        let known = self.partitions.get(&record.partition)?;
+        let known = self.partitions.get(record.partition)?;
         let covers = |one: &&Election| {
             let first = one.first_acknowledgements.get(&producer);
             known.is_excused_by(rule, one)
@@ -334,7 +350,7 @@ impl Losses {
     /// The election after which a group has processed a record again. A member that was beyond the new end reads the records
     /// that the leader has kept again, from where it is reset to. A later election may also bring lost records back.
     pub(super) fn unclean_repeat(&self, rule: Excuse, (id, offset, _): Records, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&id)?;
+        let known = self.partitions.get(id)?;
         let is_own = |one: &Election| known.is_excused_by(rule, one);
         let rereads = |one: &&Election| {
             let is_reset = known.resets.iter().any(|(at, to)| *at >= one.at && *to <= offset);
@@ -348,7 +364,7 @@ impl Losses {
 
     /// The election after which the replicas of a partition still differ at this time.
     pub(super) fn diverged(&self, rule: Excuse, id: TopicIdPartition, at: Time, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&id)?;
+        let known = self.partitions.get(id)?;
         let (epoch, (since, ..)) = known.unclean.iter().find(|(epoch, (since, until, _))| {
             let leader = known.elections.iter().filter(|one| one.epoch >= **epoch).min_by_key(|one| one.epoch);
             known.is_epoch_excused_by(rule, **epoch)
@@ -364,7 +380,7 @@ impl Losses {
     }
 
     pub(super) fn compacted_away(&self, (id, offset, _): Records, truth: &Truth) -> Option<String> {
-        let (known, names) = (self.partitions.get(&id)?, truth.names());
+        let (known, names) = (self.partitions.get(id)?, truth.names());
         let written = known.written.values().filter_map(|own| own.time_of(offset)).min();
         let life = names.of_topic(id).and_then(|name| self.tombstone_lives.get(name));
         let may_be_removed = |at: Time| {

@@ -14,6 +14,7 @@ mod replication;
 mod sampled;
 
 use core::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
@@ -43,7 +44,6 @@ pub struct ModelConfig {
 pub struct Invariants {
     truth: Truth,
     reads: Reads,
-    acks_all: SortedSet<NodeId>,
     broken: SortedSet<(Property, Option<TopicIdPartition>)>,
     now: Time,
 }
@@ -52,7 +52,7 @@ pub struct Invariants {
 /// hash get the same verdicts on whatever follows. Times and the explanations of violations are left out.
 impl Hash for Invariants {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (&self.truth, &self.reads, &self.acks_all, &self.broken).hash(hasher);
+        (&self.truth, &self.reads, &self.broken).hash(hasher);
     }
 }
 
@@ -65,13 +65,9 @@ impl Default for Invariants {
 impl Invariants {
     /// The state before the run: all nodes are up and all logs are empty.
     pub fn new(config: ModelConfig) -> Invariants {
-        Invariants {
-            truth: Truth::new(config.names, config.voters),
-            reads: Reads::default(),
-            acks_all: config.acks_all.into_iter().collect(),
-            broken: SortedSet::new(),
-            now: Time(0),
-        }
+        let mut truth = Truth::new(config.names, config.voters);
+        truth.acks_all.extend(config.acks_all);
+        Invariants { truth, reads: Reads::default(), broken: SortedSet::new(), now: Time(0) }
     }
 
     /// Takes in an observation that `node` reported at `at`, in the world's time. An error is a promise that it breaks.
@@ -141,17 +137,17 @@ impl Invariants {
 
     /// Names a topic. Called once the topic has an id.
     pub fn name_topic(&mut self, topic: Uuid, name: &str) {
-        self.truth.names.topic(topic, name);
+        Arc::make_mut(&mut self.truth.names).topic(topic, name);
     }
 
     /// Names a node that was not there from the start.
     pub fn name_node(&mut self, node: NodeId, name: &str) {
-        self.truth.names.node(node, name);
+        Arc::make_mut(&mut self.truth.names).node(node, name);
     }
 
     /// Replaces the names in sentences from now on, and the origin from which times count.
     pub fn set_names(&mut self, names: Names) {
-        self.truth.names = names;
+        self.truth.names = Arc::new(names);
     }
 
     /// Checks the promises that are judged only at the end of a run.

@@ -85,7 +85,9 @@ impl Invariants {
                 self.truth.note(at, RunEvent::ProgramAdministers);
                 Ok(())
             }
-            ClientObs::Acknowledged { partition, offset, .. } if *offset >= 0 && self.acks_all.contains(&node) => {
+            ClientObs::Acknowledged { partition, offset, .. }
+                if *offset >= 0 && self.truth.acks_all.contains(&node) =>
+            {
                 let p = self.truth.index(*partition);
                 no_committed_record_lost::check_acknowledged(&self.truth, p, at, node, *offset)
             }
@@ -208,6 +210,7 @@ impl Invariants {
                 for p in self.truth.topic_partitions(*topic).collect::<Vec<_>>() {
                     self.truth.partitions[p].removed = true;
                 }
+                self.truth.changes.note_all();
                 state_machine_safety::check(&self.truth, at, node, *offset, news)
             }
             Obs::BrokerRegistered { offset, broker, epoch } => {
@@ -325,6 +328,7 @@ impl Invariants {
         if news != News::Newest || id < 0 {
             return Ok(());
         }
+        self.truth.changes.note_all();
         let subject = NodeId(id as u32);
         let broker = self.truth.node_mut(subject);
         // A second registration in the same broker epoch only adds details: the broker stays fenced or unfenced as it

@@ -34,7 +34,7 @@ impl Default for Sampled {
 impl Sampled {
     /// Replaces the names in sentences.
     pub fn set_names(&mut self, names: Names) {
-        self.truth.names = names;
+        self.truth.names = names.into();
     }
 
     /// A broker has a new process, which may know less than the last one.

@@ -1,10 +1,12 @@
 //! isolated-leader-ends, majority-elects and no-needless-election: leaders end within their time, and only for a reason.
 
 use tribunal_common::{METADATA_LOG, PartitionState, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 
+use super::agenda::Agenda;
 use super::{Limits, Look, Scene, ending, rounded, violation, voters};
-use crate::truth::{Leadership, QUORUM};
+use crate::partition_map::PartitionMap;
+use crate::truth::{Leadership, Partition, QUORUM};
 use crate::{Case, CauseStep, Property, Truth, Violation};
 
 /// The leader of a partition, as the newest committed state says.
@@ -26,7 +28,13 @@ struct Replaced {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
-    led: SortedMap<TopicIdPartition, Led>,
+    led: PartitionMap<Led>,
+    /// The brokers that have ever been named as the leader of a partition.
+    leaders: SortedSet<NodeId>,
+    /// Those of them that the controller had not heard for too long at the last look, and that led no partition then.
+    unheard: Vec<NodeId>,
+    /// The partitions that may have got one of those as their leader since.
+    agenda: Agenda,
     /// The changes of leaders since the last look.
     replaced: Vec<Replaced>,
     fenced: Vec<(Time, i32)>,
@@ -47,10 +55,10 @@ pub(super) struct Elections {
 impl Elections {
     pub(super) fn committed(&mut self, at: Time, state: &PartitionState) {
         let new = Led { partition_epoch: state.partition_epoch, leader: state.leader };
-        let Some(known) = self.led.get_mut(&state.partition) else {
-            self.led.insert(state.partition, new);
-            return;
-        };
+        if let Ok(leader) = u32::try_from(state.leader) {
+            self.leaders.insert(NodeId(leader));
+        }
+        let known = self.led.get_or_insert_with(state.partition, || new);
         if known.partition_epoch >= new.partition_epoch {
             return;
         }
@@ -80,10 +88,28 @@ impl Elections {
         self.needless(look, limits, found);
         found.extend(self.needless_quorum_leader(look, limits));
         found.extend(isolated_quorum_leaders(look, limits));
-        found.extend(unheard_leader(look, limits));
+        found.extend(self.unheard_leader(look, limits));
         found.extend(self.no_quorum_leader(look, limits));
         let committed = Some(look.truth.committed_end(METADATA_LOG));
         self.forgetful.retain(|&voter| look.truth.high_watermark(METADATA_LOG, voter) < committed);
+    }
+
+    /// The first partition whose leader the controller has not heard for too long.
+    fn unheard_leader<S: Scene>(&mut self, look: &Look<'_, S>, limits: &Limits) -> Option<Violation> {
+        let is_unheard = |broker: &NodeId| unheard_too_long(look, limits, *broker).is_some();
+        let unheard = Vec::from_iter(self.leaders.iter().copied().filter(is_unheard));
+        if std::mem::take(&mut self.unheard) != unheard {
+            self.agenda = Agenda::default();
+        }
+        if unheard.is_empty() {
+            return None;
+        }
+        let candidates = self.agenda.take(look.now, look.truth);
+        let found = candidates.into_iter().find_map(|index| led_unheard(look, limits, &look.truth.partitions[index]));
+        if found.is_none() {
+            self.unheard = unheard;
+        }
+        found
     }
 
     /// The voters that can take part in an election.
@@ -212,29 +238,31 @@ fn isolated_quorum_leaders<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Opt
     })
 }
 
-/// A partition whose leader the controller has not heard for too long.
-fn unheard_leader<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Option<Violation> {
-    let (controller, calm) = look.controller?;
-    look.truth.partitions[QUORUM + 1..].iter().filter(|partition| !partition.removed).find_map(|partition| {
-        let (_, state) = partition.state.as_ref()?;
-        let leader = NodeId(u32::try_from(state.leader).ok()?);
-        let silent = look.scene.silent_since(leader, controller).filter(|_| leader != controller)?;
-        let lasts = rounded(look.now.since(silent.max(calm)));
-        (lasts > limits.fence).then(|| {
-            let names = &look.truth.names;
-            let detail = format!(
-                "{}: {} still leads, and {}, the controller, has not heard it for {lasts:?}",
-                names.of_partition(partition.id),
-                names.of_node(leader),
-                names.of_node(controller)
-            );
-            ending(
-                violation(Property::IsolatedLeaderEnds, Some(partition.id), look.now, leader, detail),
-                look.now,
-                "still leads",
-            )
-        })
-    })
+/// The time for which the active controller has not heard a broker, if that is longer than the broker may lead then.
+fn unheard_too_long<S: Scene>(look: &Look<'_, S>, limits: &Limits, broker: NodeId) -> Option<Span> {
+    let (controller, calm) = look.controller.filter(|(controller, _)| *controller != broker)?;
+    let silent = look.scene.silent_since(broker, controller)?;
+    Some(rounded(look.now.since(silent.max(calm)))).filter(|lasts| *lasts > limits.fence)
+}
+
+/// The violation of a partition whose leader the controller has not heard for too long.
+fn led_unheard<S: Scene>(look: &Look<'_, S>, limits: &Limits, partition: &Partition) -> Option<Violation> {
+    if partition.removed {
+        return None;
+    }
+    let (_, state) = partition.state.as_ref()?;
+    let leader = NodeId(u32::try_from(state.leader).ok()?);
+    let lasts = unheard_too_long(look, limits, leader)?;
+    let (controller, _) = look.controller?;
+    let names = &look.truth.names;
+    let detail = format!(
+        "{}: {} still leads, and {}, the controller, has not heard it for {lasts:?}",
+        names.of_partition(partition.id),
+        names.of_node(leader),
+        names.of_node(controller)
+    );
+    let unheard = violation(Property::IsolatedLeaderEnds, Some(partition.id), look.now, leader, detail);
+    Some(ending(unheard, look.now, "still leads"))
 }
 
 /// All subsets of this size, in order.

@@ -6,6 +6,7 @@
 //! nothing excuses the cluster. [`Service::look`] is called at a steady interval, [`Service::observe`] with everything
 //! that brokers and clients report.
 
+mod agenda;
 mod brokers;
 mod clients;
 mod copies;
@@ -21,15 +22,16 @@ mod timeouts;
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Obs, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use smallvec::SmallVec;
+use tribunal_common::{ClientObs, Obs, QuorumRole, TopicIdPartition};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::truth::QUORUM;
 use crate::{Case, CauseStep, Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
-use copies::Copies;
+use copies::{Commit, Copies};
 use deletions::Deletions;
 use leaders::Elections;
 use log_starts::LogStarts;
@@ -110,11 +112,13 @@ pub struct TopicFacts {
     pub kept: Option<Kept>,
 }
 
+type Topics = IndexedMap<Uuid, TopicFacts>;
+
 /// Judges the service of a running cluster.
 #[derive(Clone, Debug)]
 pub struct Service {
     limits: Limits,
-    topics: SortedMap<Uuid, TopicFacts>,
+    topics: Topics,
     brokers: Brokers,
     clients: Clients,
     copies: Copies,
@@ -148,7 +152,7 @@ impl Service {
     pub fn new(limits: Limits) -> Service {
         Service {
             limits,
-            topics: SortedMap::new(),
+            topics: Topics::new(),
             brokers: Brokers::default(),
             clients: Clients::default(),
             copies: Copies::default(),
@@ -168,12 +172,17 @@ impl Service {
 
     /// Tells the facts of a topic. Other topics are internal: their `min.insync.replicas` is what the leader says.
     pub fn set_topic(&mut self, topic: Uuid, facts: TopicFacts) {
-        self.topics.insert(topic, facts);
+        if self.topics.get(&topic) != Some(&facts) {
+            self.topics.insert(topic, facts);
+            self.retention.visit_all();
+        }
     }
 
     /// A topic was deleted, and created again with the id `new`.
     pub fn renew_topic(&mut self, old: Uuid, new: Uuid) {
-        self.topics.extend(self.topics.get(&old).cloned().map(|facts| (new, facts)));
+        if let Some(facts) = self.topics.get(&old) {
+            self.set_topic(new, facts.clone());
+        }
     }
 
     /// Tells the rack of each broker. Without racks, placement is not judged.
@@ -188,7 +197,7 @@ impl Service {
 
     /// Tells whether leaders hold the high watermark while the ISR is below `min.insync.replicas`. At first they do.
     pub fn set_strict_min_insync(&mut self, is_strict: bool) {
-        self.copies.are_optional = !is_strict;
+        self.copies.is_only_for_acks_all = !is_strict;
     }
 
     /// Sets the longest retry backoff of any producer.
@@ -217,10 +226,16 @@ impl Service {
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, truth: &Truth) {
         self.log_starts.observe(at, node, obs);
         match obs {
-            Obs::Client(client) => self.clients.observe(at, node, client),
+            Obs::Client(client) => {
+                self.clients.observe(at, node, client);
+                if self.copies.is_only_for_acks_all {
+                    self.check_acknowledgement(at, node, client, truth);
+                }
+            }
             Obs::HighWatermark { partition, value, leader: true } => {
                 if let Some(topic) = self.topics.get(&partition.topic) {
-                    self.copies.exposed((at, node), *partition, *value, topic.min_insync, truth);
+                    let commit = Commit { at, node, partition: *partition, end: *value, min_insync: topic.min_insync };
+                    self.copies.exposed(commit, truth);
                 }
             }
             Obs::PartitionCommitted { state, .. } => {
@@ -249,6 +264,16 @@ impl Service {
             Obs::LogDirOffline { why } => self.stops.offline(at, node, why),
             Obs::StartRefused { why } => self.stops.refused(at, node, why),
             _ => {}
+        }
+    }
+
+    /// Counts the copies of a record, if this is its acknowledgement to a producer with `acks=all`.
+    fn check_acknowledgement(&mut self, at: Time, node: NodeId, obs: &ClientObs, truth: &Truth) {
+        let ClientObs::Acknowledged { partition, offset, .. } = *obs else { return };
+        let Some(topic) = self.topics.get(&partition.topic) else { return };
+        if truth.acks_all.contains(&node) {
+            let commit = Commit { at, node, partition, end: offset + 1, min_insync: topic.min_insync };
+            self.copies.acknowledged(commit, truth);
         }
     }
 
@@ -366,7 +391,7 @@ impl<'l, S: Scene> Look<'l, S> {
 
     /// The time since which nothing has disturbed `node` and a majority of the voters, with it. Only the voters in `among` count.
     fn calm_majority(&self, node: NodeId, among: impl Iterator<Item = NodeId>) -> Option<Time> {
-        let mut calm: Vec<Time> = among.filter_map(|voter| self.calm_since(&[node, voter])).collect();
+        let mut calm: SmallVec<[Time; 8]> = among.filter_map(|voter| self.calm_since(&[node, voter])).collect();
         calm.sort_unstable();
         calm.get(self.truth.quorum.majority() - 1).copied()
     }
@@ -391,7 +416,7 @@ impl<'l, S: Scene> Look<'l, S> {
     }
 
     /// The `min.insync.replicas` of a partition that `leader` leads.
-    fn min_insync(&self, topics: &SortedMap<Uuid, TopicFacts>, leader: NodeId, partition: TopicIdPartition) -> usize {
+    fn min_insync(&self, topics: &Topics, leader: NodeId, partition: TopicIdPartition) -> usize {
         match topics.get(&partition.topic) {
             Some(topic) => {
                 (topic.min_insync as usize).max(self.scene.min_insync(leader, partition).unwrap_or(1) as usize)
@@ -403,7 +428,7 @@ impl<'l, S: Scene> Look<'l, S> {
     /// The time since which nothing has disturbed these nodes and the controller. `None` if something does now.
     fn calm_with_controller(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<Time> {
         let (controller, since) = self.controller?;
-        let mut all: Vec<NodeId> = nodes.into_iter().chain([controller]).collect();
+        let mut all: SmallVec<[NodeId; 8]> = nodes.into_iter().chain([controller]).collect();
         all.sort_unstable();
         all.dedup();
         Some(self.calm_since(&all)?.max(since))

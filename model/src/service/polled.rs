@@ -82,7 +82,8 @@ impl Service {
     /// `high-watermark-advances`, `majority-elects` and `stalled-follower-leaves`.
     pub fn look_polled(&mut self, now: Time, cluster: &PolledCluster<'_>) -> Vec<Violation> {
         // Partitions have other indexes in each new truth.
-        self.followers.at_rest.clear();
+        self.followers.forget_indexes();
+        self.retention.visit_all();
         self.look(now, &cluster.truth, cluster)
     }
 }

@@ -2,12 +2,13 @@
 //! replicas that are alive and connected.
 
 use tribunal_common::{PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
-use tribunal_protocol::Uuid;
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 
-use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
-use crate::truth::{Partition, QUORUM};
-use crate::{Property, Violation};
+use super::agenda::Agenda;
+use super::{Limits, Look, Scene, Topics, ending, rounded, violation};
+use crate::partition_map::PartitionMap;
+use crate::truth::Partition;
+use crate::{Property, Truth, Violation};
 
 /// An offset that every in-sync replica holds and that the leader's high watermark has not reached.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +41,8 @@ struct Behind {
     since: Time,
 }
 
+type AllBehind = SortedMap<(TopicIdPartition, NodeId), Behind>;
+
 impl Behind {
     fn is_outrun(&self) -> bool {
         self.chases >= 2
@@ -67,18 +70,64 @@ struct Left {
     added: Option<Time>,
 }
 
+/// A partition whose leader has started in the epoch that the committed metadata names.
+#[derive(Clone, Copy)]
+struct Led<'t> {
+    partition: &'t Partition,
+    state: &'t PartitionState,
+    leader: NodeId,
+    /// The leader's log end.
+    end: i64,
+}
+
+impl<'t> Led<'t> {
+    /// `None` if the partition has no such leader, is deleted, or waits for the leader of an unclean election.
+    fn of(partition: &'t Partition) -> Option<Led<'t>> {
+        let (_, state) = partition.state.as_ref()?;
+        let leader = NodeId(u32::try_from(state.leader).ok()?);
+        let is_judged = !partition.removed && !partition.awaits_unclean_leader();
+        let has_started = partition.leads(leader) == Some(state.leader_epoch);
+        (is_judged && has_started).then(|| Led { partition, state, leader, end: partition.log_end(leader) })
+    }
+
+    /// The partition epoch and the leader's log end.
+    fn progress(self) -> (i32, i64) {
+        (self.state.partition_epoch, self.end)
+    }
+
+    fn followers(self) -> impl Iterator<Item = NodeId> {
+        self.state.replicas.iter().map(|id| NodeId(*id as u32)).filter(move |node| *node != self.leader)
+    }
+
+    fn is_in_sync(self, node: NodeId) -> bool {
+        self.state.isr.contains(&(node.0 as i32))
+    }
+
+    /// Whether every log in the ISR ends where the leader's does.
+    fn is_level(self) -> bool {
+        self.state.isr.iter().all(|&id| self.partition.log_end(NodeId(id as u32)) == self.end)
+    }
+
+    /// The offset that the high watermark must reach. -1 if the ISR is too small, or a member has other records.
+    fn committable_end(self, min_insync: usize) -> i64 {
+        let is_enough = self.state.isr.len() >= min_insync.min(self.state.replicas.len());
+        if is_enough { held_by_all(self.partition, self.leader, self.state) } else { -1 }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Followers {
     due: SortedMap<TopicIdPartition, Due>,
     outside: SortedMap<(TopicIdPartition, NodeId), Outside>,
-    behind: SortedMap<(TopicIdPartition, NodeId), Behind>,
+    behind: AllBehind,
     /// Followers that were outrun until the last look, and level at it. Their leaders learn that only from the next fetch.
-    just_level: Vec<(TopicIdPartition, NodeId)>,
-    in_sync: SortedMap<TopicIdPartition, InSync>,
+    just_level: SortedSet<(TopicIdPartition, NodeId)>,
+    in_sync: PartitionMap<InSync>,
     /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
     /// sync and everything was committed. Nothing can be due until one of them changes, or a follower's log ends
     /// elsewhere.
-    pub(super) at_rest: Vec<Option<(i32, i64)>>,
+    at_rest: Vec<Option<(i32, i64)>>,
+    agenda: Agenda,
     /// Since the last look.
     left: Vec<Left>,
     /// The brokers that were unregistered or shut down, each with the last time.
@@ -87,16 +136,13 @@ pub(super) struct Followers {
 
 impl Followers {
     pub(super) fn committed(&mut self, at: Time, state: &PartitionState) {
-        let (partition_epoch, leader, isr) = (state.partition_epoch, state.leader, state.isr.clone());
-        let new = InSync { partition_epoch, leader, isr, added: Vec::new() };
-        let Some(known) = self.in_sync.get_mut(&state.partition) else {
-            self.in_sync.insert(state.partition, new);
-            return;
-        };
+        let (partition_epoch, leader) = (state.partition_epoch, state.leader);
+        let new = || InSync { partition_epoch, leader, isr: state.isr.clone(), added: Vec::new() };
+        let known = self.in_sync.get_or_insert_with(state.partition, new);
         if known.partition_epoch >= state.partition_epoch {
             return;
         }
-        let before = std::mem::replace(known, new);
+        let before = std::mem::replace(known, new());
         let Ok(leader) = u32::try_from(state.leader) else { return };
         if before.leader != state.leader {
             return;
@@ -156,65 +202,86 @@ impl Followers {
         }
     }
 
+    /// Forgets what it knows by the indexes of partitions, because the next look gets another truth.
+    pub(super) fn forget_indexes(&mut self) {
+        self.at_rest.clear();
+        self.agenda = Agenda::default();
+    }
+
     pub(super) fn look<S: Scene>(
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        topics: &SortedMap<Uuid, TopicFacts>,
+        topics: &Topics,
         found: &mut Vec<Violation>,
     ) {
         self.needless(look, limits, found);
         let before = std::mem::take(&mut self.behind);
         self.just_level.clear();
         self.at_rest.resize(look.truth.partitions.len(), None);
-        for (index, partition) in look.truth.partitions.iter().enumerate().skip(QUORUM + 1) {
-            let rested = self.at_rest[index].take();
-            let led = partition.state.as_ref().and_then(|(_, state)| {
-                let leader = NodeId(u32::try_from(state.leader).ok()?);
-                let judged = !partition.removed && !partition.awaits_unclean_leader();
-                (judged && partition.leads(leader) == Some(state.leader_epoch)).then_some((leader, state))
-            });
-            let Some((leader, state)) = led else {
-                self.due.remove(&partition.id);
-                let followers = (partition.id, NodeId(0))..=(partition.id, NodeId(u32::MAX));
-                self.outside.extract_if(followers, |_, _| true).for_each(drop);
+        for index in self.agenda.take(look.now, look.truth) {
+            let partition = &look.truth.partitions[index];
+            let Some(led) = Led::of(partition) else {
+                self.at_rest[index] = None;
+                self.forget_waits(partition.id);
                 continue;
             };
-            let leader_end = partition.log_end(leader);
-            let is_level = || state.isr.iter().all(|&id| partition.log_end(NodeId(id as u32)) == leader_end);
-            if rested == Some((state.partition_epoch, leader_end)) && is_level() {
-                self.at_rest[index] = rested;
+            if self.at_rest[index] == Some(led.progress()) && led.is_level() {
                 continue;
             }
-            let served = look.scene.high_watermark(leader, partition.id);
-            let Some(served) = served else { continue };
-            let min_insync = look.min_insync(topics, leader, partition.id);
-            let enough = state.isr.len() >= min_insync.min(state.replicas.len());
-            let end = if enough { held_by_all(partition, leader, state) } else { -1 };
-            if served == leader_end && end == leader_end && state.isr.len() == state.replicas.len() {
-                self.at_rest[index] = Some((state.partition_epoch, leader_end));
+            self.at_rest[index] = None;
+            let Some(served) = look.scene.high_watermark(led.leader, partition.id) else {
+                self.agenda.revisit(index);
+                continue;
+            };
+            let end = led.committable_end(look.min_insync(topics, led.leader, partition.id));
+            if served == led.end && end == led.end && led.state.isr.len() == led.state.replicas.len() {
+                self.at_rest[index] = Some(led.progress());
             }
-            found.extend(self.high_watermark(look, limits, partition, (leader, state), (served, end)));
-            for &id in state.replicas.iter().filter(|id| **id != state.leader) {
-                let follower = NodeId(id as u32);
-                if state.isr.contains(&id) {
-                    self.outside.remove(&(partition.id, follower));
-                    let (key, end) = ((partition.id, follower), partition.log_end(follower));
-                    if end < leader_end {
-                        let chases =
-                            before.get(&key).filter(|before| before.end < end).map_or(0, |before| before.chases + 1);
-                        let since =
-                            before.get(&key).filter(|before| before.end == end).map_or(look.now, |before| before.since);
-                        self.behind.insert(key, Behind { end, chases, since });
-                        found.extend(stalled(look, limits, partition, leader, (follower, since)));
-                    } else if before.get(&key).is_some_and(Behind::is_outrun) {
-                        self.just_level.push(key);
-                    }
-                } else {
-                    found.extend(self.follower(look, limits, partition, (leader, state), (follower, served)));
-                }
+            found.extend(self.high_watermark(look, limits, partition, (led.leader, led.state), (served, end)));
+            for follower in led.followers() {
+                found.extend(match led.is_in_sync(follower) {
+                    true => self.follower_in_sync(look, limits, led, follower, &before),
+                    false => self.follower(look, limits, partition, (led.leader, led.state), (follower, served)),
+                });
+            }
+            let may_rejoin = |follower| !led.is_in_sync(follower) && is_active(look.truth, follower);
+            if served < led.end || !led.is_level() || led.followers().any(may_rejoin) {
+                self.agenda.revisit(index);
             }
         }
+    }
+
+    /// Forgets how long the high watermark and the followers of a partition have been due.
+    fn forget_waits(&mut self, id: TopicIdPartition) {
+        self.due.remove(&id);
+        let followers = (id, NodeId(0))..=(id, NodeId(u32::MAX));
+        self.outside.extract_if(followers, |_, _| true).for_each(drop);
+    }
+
+    /// Notes whether a follower in the ISR lacks records, and judges it if it does. `before` has those that did at the last look.
+    fn follower_in_sync<S: Scene>(
+        &mut self,
+        look: &Look<'_, S>,
+        limits: &Limits,
+        led: Led<'_>,
+        follower: NodeId,
+        before: &AllBehind,
+    ) -> Option<Violation> {
+        let key = (led.partition.id, follower);
+        self.outside.remove(&key);
+        let before = before.get(&key);
+        let end = led.partition.log_end(follower);
+        if end >= led.end {
+            if before.is_some_and(Behind::is_outrun) {
+                self.just_level.insert(key);
+            }
+            return None;
+        }
+        let chases = before.filter(|before| before.end < end).map_or(0, |before| before.chases + 1);
+        let since = before.filter(|before| before.end == end).map_or(look.now, |before| before.since);
+        self.behind.insert(key, Behind { end, chases, since });
+        stalled(look, limits, led.partition, led.leader, (follower, since))
     }
 
     fn high_watermark<S: Scene>(
@@ -260,15 +327,17 @@ impl Followers {
         (follower, served): (NodeId, i64),
     ) -> Option<Violation> {
         let key = (partition.id, follower);
-        let broker = look.truth.node(follower);
-        let active = !look.truth.metadata.registers() || broker.is_some_and(|broker| !broker.inactive);
+        if !is_active(look.truth, follower) {
+            self.outside.remove(&key);
+            return None;
+        }
         let undisturbed = look.calm_with_controller([leader, follower]);
         // The time goes on after a lasting fault, so that the strict look can count the excused case.
         let strictly = || {
             look.truth.lasting_faults(look.now).next()?;
             Look::new(look.now, look.truth, look.scene, true).calm_with_controller([leader, follower])
         };
-        let Some(calm) = undisturbed.or_else(strictly).filter(|_| active) else {
+        let Some(calm) = undisturbed.or_else(strictly) else {
             self.outside.remove(&key);
             return None;
         };
@@ -292,10 +361,12 @@ impl Followers {
         if end != outside.end || end >= last {
             (outside.end, outside.stands_since) = (end, look.now);
         }
-        undisturbed?;
+        let stands = look.now.since(outside.stands_since);
+        if undisturbed.is_none() || outside.held.max(stands) <= limits.in_sync {
+            return None;
+        }
         let names = &look.truth.names;
         let (called, who) = (names.of_partition(partition.id), names.of_node(follower));
-        let stands = look.now.since(outside.stands_since);
         let (detail, since, text) = if outside.held > limits.in_sync {
             let held = outside.held;
             let detail = format!(
@@ -306,17 +377,20 @@ impl Followers {
                 Time(look.now.0.saturating_sub(held.0)),
                 format!("has caught up, and stays outside the ISR {}", names.of_brokers(&state.isr)),
             )
-        } else if stands > limits.in_sync {
+        } else {
             let stands = rounded(stands);
             let detail = format!(
                 "{called}: {who} has stood at log end {end} for {stands:?}, and its leader's log ends at {last}"
             );
             (detail, outside.stands_since, format!("fetches nothing beyond log end {end}"))
-        } else {
-            return None;
         };
         Some(ending(violation(Property::FollowerRejoins, Some(partition.id), look.now, follower, detail), since, text))
     }
+}
+
+/// Whether the committed metadata lets a broker join an ISR.
+fn is_active(truth: &Truth, broker: NodeId) -> bool {
+    !truth.metadata.registers() || truth.node(broker).is_some_and(|broker| !broker.inactive)
 }
 
 /// A follower that is still in the ISR, although it has lacked records and fetched none from `since` on.

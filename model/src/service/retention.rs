@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
-use tribunal_protocol::Uuid;
 
-use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
-use crate::truth::{Partition, QUORUM};
+use super::agenda::Agenda;
+use super::{Limits, Look, Scene, Topics, ending, rounded, violation};
+use crate::truth::Partition;
 use crate::{Case, Property, Truth, Violation};
 
 /// The records of a topic that retention must keep. If its settings change during the run, each field is the most
@@ -40,6 +40,9 @@ struct Moved {
 pub(super) struct Retention {
     /// Since the last look.
     moved: Vec<Moved>,
+    /// The place in `moved` of each replica's last deletion.
+    last_moved: SortedMap<(NodeId, TopicIdPartition), usize>,
+    agenda: Agenda,
     /// The highest log start that an administrator asked for.
     asked: SortedMap<TopicIdPartition, i64>,
     /// By partition, and by whether age is the reason: the leader whose first segment may go, the segment's base offset, the
@@ -54,12 +57,20 @@ impl Retention {
     pub(super) fn begins(&mut self, at: Time, node: NodeId, partition: TopicIdPartition, start: i64, truth: &Truth) {
         self.truncated(node, partition);
         if truth.leads(partition, node) {
+            self.last_moved.insert((node, partition), self.moved.len());
             self.moved.push(Moved { at, node, partition, start, cut: false });
         }
     }
 
     pub(super) fn truncated(&mut self, node: NodeId, partition: TopicIdPartition) {
-        self.moved.iter_mut().for_each(|moved| moved.cut |= (moved.node, moved.partition) == (node, partition));
+        if let Some(&place) = self.last_moved.get(&(node, partition)) {
+            self.moved[place].cut = true;
+        }
+    }
+
+    /// Makes the next look visit every partition.
+    pub(super) fn visit_all(&mut self) {
+        self.agenda = Agenda::default();
     }
 
     pub(super) fn asked(&mut self, partition: TopicIdPartition, start: i64) {
@@ -71,20 +82,32 @@ impl Retention {
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        topics: &SortedMap<Uuid, TopicFacts>,
+        topics: &Topics,
         found: &mut Vec<Violation>,
     ) {
+        self.last_moved.clear();
         for moved in std::mem::take(&mut self.moved) {
             let kept = topics.get(&moved.partition.topic).and_then(|topic| topic.kept);
             let asked = self.asked.get(&moved.partition).is_some_and(|asked| moved.start <= *asked);
             found.extend(kept.filter(|_| !asked).and_then(|kept| self.too_much(look, &moved, kept)));
         }
-        for partition in &look.truth.partitions[QUORUM + 1..] {
+        for index in self.agenda.take(look.now, look.truth) {
+            let partition = &look.truth.partitions[index];
             let kept = topics.get(&partition.id.topic).and_then(|topic| topic.kept);
             let Some(kept) = kept.filter(|kept| kept.oldest.is_some() || kept.largest.is_some()) else { continue };
-            found.extend(
-                [false, true].into_iter().filter_map(|by_age| self.too_little(look, limits, partition, kept, by_age)),
-            );
+            for by_age in [false, true] {
+                match first_segment(look, partition, kept, by_age) {
+                    FirstSegment::Goes(due) => {
+                        self.agenda.revisit(index);
+                        found.extend(self.too_little(look, limits, partition.id, by_age, due));
+                        continue;
+                    }
+                    FirstSegment::Stays => {}
+                    FirstSegment::StaysUntil(time) => self.agenda.revisit_after(index, time),
+                    FirstSegment::Unknown => self.agenda.revisit(index),
+                }
+                self.overdue.remove(&(partition.id, by_age));
+            }
         }
     }
 
@@ -116,22 +139,10 @@ impl Retention {
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        partition: &Partition,
-        kept: Kept,
+        id: TopicIdPartition,
         by_age: bool,
+        DueSegment { leader, base, why }: DueSegment,
     ) -> Option<Violation> {
-        let id = partition.id;
-        let kept = if by_age { Kept { largest: None, ..kept } } else { Kept { oldest: None, ..kept } };
-        let leader = partition.state.as_ref().and_then(|(_, state)| Some(NodeId(u32::try_from(state.leader).ok()?)));
-        let leader = leader.filter(|leader| !partition.removed && partition.leads(*leader).is_some());
-        let due = leader.filter(|_| kept.oldest.is_some() || kept.largest.is_some()).and_then(|leader| {
-            let (base, why) = goes(look, partition, leader, kept)?;
-            Some((leader, base, why))
-        });
-        let Some((leader, base, why)) = due else {
-            self.overdue.remove(&(id, by_age));
-            return None;
-        };
         let overdue = self.overdue.entry((id, by_age)).or_insert((leader, base, look.now, false));
         if (overdue.0, overdue.1) != (leader, base) {
             *overdue = (leader, base, look.now, false);
@@ -153,23 +164,96 @@ impl Retention {
     }
 }
 
-/// The base offset of the leader's first segment, and the reason, if the segment has to go.
-fn goes<S: Scene>(look: &Look<'_, S>, partition: &Partition, leader: NodeId, kept: Kept) -> Option<(i64, String)> {
+/// What retention must do with the first segment of a partition's leader, while the partition does not change.
+enum FirstSegment {
+    Goes(DueSegment),
+    Stays,
+    /// It is old enough to go after this time at the earliest.
+    StaysUntil(Time),
+    /// The leader does not serve its log now.
+    Unknown,
+}
+
+/// A segment that has to go.
+struct DueSegment {
+    leader: NodeId,
+    base: i64,
+    /// The reason, as a sentence.
+    why: String,
+}
+
+/// The leader that the committed metadata names, if it takes itself for a leader and the topic is not deleted.
+fn acting_leader(partition: &Partition) -> Option<NodeId> {
+    let (_, state) = partition.state.as_ref()?;
+    let leader = NodeId(u32::try_from(state.leader).ok()?);
+    (!partition.removed && partition.leads(leader).is_some()).then_some(leader)
+}
+
+/// Decides whether the leader's first segment has to go: for its age if `by_age`, and otherwise for the size of its log.
+fn first_segment<S: Scene>(look: &Look<'_, S>, partition: &Partition, kept: Kept, by_age: bool) -> FirstSegment {
+    let Some(leader) = acting_leader(partition) else { return FirstSegment::Stays };
+    let verdict = match by_age {
+        true => kept.oldest.map(|oldest| judge_age(look, partition, leader, oldest)),
+        false => kept.largest.map(|largest| judge_size(look, partition, leader, largest)),
+    };
+    verdict.unwrap_or(FirstSegment::Stays)
+}
+
+/// Whether the leader's first segment has to go, because `largest` bytes would stay without it.
+fn judge_size<S: Scene>(look: &Look<'_, S>, partition: &Partition, leader: NodeId, largest: u64) -> FirstSegment {
+    let Segment { base, bytes_behind, .. } = match deletable_segment(look, partition, leader) {
+        Ok(segment) => segment,
+        Err(verdict) => return verdict,
+    };
+    if bytes_behind < largest {
+        return FirstSegment::Stays;
+    }
+    let why = format!("{bytes_behind} bytes are behind it, and retention.bytes is {largest}");
+    FirstSegment::Goes(DueSegment { leader, base, why })
+}
+
+/// Whether the leader's first segment has to go, because its newest record is older than `oldest`. A record is never younger
+/// than the first high watermark above it.
+fn judge_age<S: Scene>(look: &Look<'_, S>, partition: &Partition, leader: NodeId, oldest: Span) -> FirstSegment {
+    let stays_from = |exposed: Time| FirstSegment::StaysUntil(Time(exposed.0.saturating_add(oldest.0)));
+    // Most runs end before their first record is old enough, and then the disk need not be asked.
+    let Some(first_exposed) = partition.committed.first_exposed() else { return FirstSegment::Stays };
+    if look.now.since(first_exposed) <= oldest {
+        return stays_from(first_exposed);
+    }
+    let Segment { base, end, .. } = match deletable_segment(look, partition, leader) {
+        Ok(segment) => segment,
+        Err(verdict) => return verdict,
+    };
+    let Some(exposure) = partition.committed.exposure_of(end - 1) else { return FirstSegment::Stays };
+    let age = look.now.since(exposure.at);
+    if age <= oldest {
+        return stays_from(exposure.at);
+    }
+    let why = format!("its newest record is {:?} old, and retention.ms is {oldest:?}", rounded(age));
+    FirstSegment::Goes(DueSegment { leader, base, why })
+}
+
+/// The first segment of a log.
+struct Segment {
+    base: i64,
+    end: i64,
+    /// The size of all later segments.
+    bytes_behind: u64,
+}
+
+/// The leader's first segment, if it has records and all of them are committed. Otherwise the verdict on it, whatever the settings.
+fn deletable_segment<S: Scene>(
+    look: &Look<'_, S>,
+    partition: &Partition,
+    leader: NodeId,
+) -> Result<Segment, FirstSegment> {
     let segments = look.scene.segments(leader, partition.id);
-    let &(base, size) = segments.first()?;
-    let end = segments.get(1).map_or(partition.log_end(leader), |(next, _)| *next);
-    if size == 0 || look.scene.high_watermark(leader, partition.id)? < end {
-        return None;
+    let (&(base, size), later) = segments.split_first().ok_or(FirstSegment::Unknown)?;
+    let served = look.scene.high_watermark(leader, partition.id).ok_or(FirstSegment::Unknown)?;
+    let end = later.first().map_or(partition.log_end(leader), |(next, _)| *next);
+    if size == 0 || served < end {
+        return Err(FirstSegment::Stays);
     }
-    let left = segments.iter().map(|(_, bytes)| bytes).sum::<u64>() - size;
-    if let Some(largest) = kept.largest.filter(|largest| left >= *largest) {
-        return Some((base, format!("{left} bytes are behind it, and retention.bytes is {largest}")));
-    }
-    // A record is never younger than the first high watermark above it.
-    let exposed = partition.committed.exposure_of(end - 1)?.at;
-    let oldest = kept.oldest.filter(|oldest| look.now.since(exposed) > *oldest)?;
-    Some((
-        base,
-        format!("its newest record is {:?} old, and retention.ms is {oldest:?}", rounded(look.now.since(exposed))),
-    ))
+    Ok(Segment { base, end, bytes_behind: later.iter().map(|(_, bytes)| bytes).sum() })
 }

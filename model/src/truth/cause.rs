@@ -37,8 +37,8 @@ impl Truth {
 
     /// How `offset`, acknowledged at time `acknowledged`, was lost.
     pub(crate) fn loss(&self, id: TopicIdPartition, offset: i64, acknowledged: Time) -> Option<Loss> {
-        let partition = self.get(id)?;
-        let p = self.ids[self.ids.binary_search_by_key(&id, |(id, _)| *id).ok()?].1;
+        let p = self.index_of(id)?;
+        let partition = &self.partitions[p];
         let before = partition.leaderships.iter().rev().find(|leadership| leadership.at <= acknowledged);
         let without =
             partition.leaderships.iter().find(|leadership| leadership.at > acknowledged && leadership.end <= offset);

@@ -2,9 +2,11 @@
 
 use core::ops::Range;
 
+use smallvec::SmallVec;
 use tribunal_contract::{NodeId, Time};
 
 use super::log::{Below, Log};
+use crate::packed::{Packed, Row};
 
 /// A leader has advanced the committed end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -12,6 +14,16 @@ pub(crate) struct Exposure {
     pub(crate) end: i64,
     pub(crate) at: Time,
     pub(crate) node: NodeId,
+}
+
+impl Row<3> for Exposure {
+    fn to_numbers(self) -> [i64; 3] {
+        [self.end, self.at.0 as i64, self.node.0.into()]
+    }
+
+    fn from_numbers([end, at, node]: [i64; 3]) -> Exposure {
+        Exposure { end, at: Time(at as u64), node: NodeId(node as u32) }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -22,10 +34,10 @@ pub(crate) struct Committed {
     pub(super) end: i64,
     /// The highest end ever exposed. A re-base does not lower it, so that late acknowledgements can be checked.
     pub(super) highest: i64,
-    exposures: Vec<Exposure>,
+    exposures: Packed<Exposure, 3>,
     taken_back: Vec<Exposure>,
     /// The highest end exposed in each leader epoch. A short list.
-    pub(super) by_epoch: Vec<(i32, i64)>,
+    pub(super) by_epoch: SmallVec<[(i32, i64); 2]>,
     /// Offsets that a re-base took back. Earlier and later reads of them may differ.
     pub(super) void: Vec<Range<i64>>,
 }
@@ -73,12 +85,12 @@ impl Committed {
         if self.log.end() < log.base() {
             self.log.restart(log.base(), log.seed());
         }
-        let entries = log.entries();
-        let known = self.log.end();
-        // Only a few entries are new, and they are at the end.
-        let fresh = entries.iter().rev().take_while(|entry| entry.mark.base >= known).count();
-        for entry in entries[entries.len() - fresh..].iter().take_while(|entry| entry.mark.base < end) {
-            self.log.append(entry.mark);
+        for mark in log.marks_from(self.log.end()).take_while(|mark| mark.base < end) {
+            if self.log.append(mark)
+                && let Some(copy) = log.equal_run(&self.log)
+            {
+                self.log.share_last_run(copy);
+            }
         }
         self.end = end;
         self.highest = self.highest.max(end);
@@ -94,7 +106,8 @@ impl Committed {
             self.void.push(lost.clone());
             self.log.truncate(common);
             self.end = common;
-            self.taken_back.extend(self.exposures.extract_if(.., |exposure| exposure.end > common));
+            let kept = self.exposures.partition_point(|exposure| exposure.end <= common);
+            self.taken_back.extend(self.exposures.split_off(kept));
             self.by_epoch.iter_mut().for_each(|(_, end)| *end = (*end).min(common));
         }
         lost
@@ -133,7 +146,12 @@ impl Committed {
 
     /// The first exposure of `offset`: the leader and the time. None if it was never exposed.
     pub(crate) fn exposure_of(&self, offset: i64) -> Option<Exposure> {
-        self.exposures.get(self.exposures.partition_point(|exposure| exposure.end <= offset)).copied()
+        self.exposures.first_after(|exposure| exposure.end <= offset)
+    }
+
+    /// The time at which a leader has first exposed a record. None if none is exposed.
+    pub(crate) fn first_exposed(&self) -> Option<Time> {
+        Some(self.exposures.get(0)?.at)
     }
 
     /// The end of what leaders had exposed by `at`, and in that moment.
@@ -152,7 +170,7 @@ impl Committed {
     }
 
     fn end_of_first(&self, count: usize) -> i64 {
-        count.checked_sub(1).map_or(0, |last| self.exposures[last].end)
+        count.checked_sub(1).and_then(|last| self.exposures.get(last)).map_or(0, |last| last.end)
     }
 
     /// The digest below `offset`, for a log that begins there.

@@ -56,9 +56,7 @@ impl Compaction {
         // The mirror may have dropped batches below the log start.
         let from = from.max(log.base());
         let mut kept = written.into_iter().filter(|mark| (from..to).contains(&mark.base)).peekable();
-        let first = log.entries().partition_point(|entry| entry.mark.base < from);
-        for entry in log.entries()[first..].iter().take_while(|entry| entry.mark.base < to) {
-            let was = entry.mark;
+        for was in log.marks_from(from).take_while(|was| was.base < to) {
             match kept.next_if(|mark| mark.base <= was.base) {
                 Some(now) if (now.base, now.last, now.epoch) == (was.base, was.last, was.epoch) => {
                     if now.crc != was.crc {
@@ -77,10 +75,8 @@ impl Compaction {
     /// The batches that a log had before compaction, from its end `end` through `batch`, which it has appended now.
     /// `reference` is the committed log.
     pub(crate) fn original(&self, reference: &Log, end: i64, batch: &BatchMark) -> Result<Vec<BatchMark>, Wrong> {
-        let first = reference.entries().partition_point(|entry| entry.mark.base < end);
         let mut marks = Vec::new();
-        for entry in &reference.entries()[first..] {
-            let was = entry.mark;
+        for was in reference.marks_from(end) {
             if was.base < batch.base {
                 if !self.gone.contains(&was.base) {
                     return Err(Wrong::Missing(was.base));

@@ -9,6 +9,9 @@ use tribunal_protocol::Uuid;
 use super::Truth;
 use crate::{Names, Scene};
 
+const FIRST_NODE: NodeId = NodeId(0);
+const LAST_NODE: NodeId = NodeId(u32::MAX);
+
 /// An event that an excuse can need. The world notes it with [`crate::Invariants::note`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RunEvent {
@@ -181,9 +184,15 @@ impl Truth {
         self.lasting_until().filter(move |(_, end)| now < *end).map(|(node, _)| node)
     }
 
-    /// Each node that it has covered, and until when.
+    /// The noted events of one kind, which `kind` makes from a node.
+    fn events_of_nodes(&self, kind: fn(NodeId) -> RunEvent) -> impl Iterator<Item = (&RunEvent, &Period)> {
+        self.events.range(kind(FIRST_NODE)..=kind(LAST_NODE))
+    }
+
+    /// Each node that `lasting-fault` has covered, and until when.
     fn lasting_until(&self) -> impl Iterator<Item = (NodeId, Time)> {
-        self.events.iter().filter_map(|(event, period)| match *event {
+        let events = self.events_of_nodes(RunEvent::LastingFault).chain(self.events_of_nodes(RunEvent::HeldUp));
+        events.filter_map(|(event, period)| match *event {
             RunEvent::LastingFault(node) => Some((node, Time(u64::MAX))),
             RunEvent::HeldUp(node) => Some((node, period.last)),
             _ => None,
@@ -193,15 +202,25 @@ impl Truth {
     /// The time since which neither a fault nor a saturated link has disturbed these nodes. `None` if one does `now`.
     pub(crate) fn undisturbed_since(&self, scene: &impl Scene, nodes: &[NodeId], now: Time) -> Option<Time> {
         let of_faults = scene.calm_since(nodes)?;
+        if self.events.is_empty() {
+            return Some(of_faults);
+        }
         let lasting = self.lasting_until().filter(|(node, _)| nodes.contains(node)).map(|(_, end)| end);
         let is_among = |process| nodes.iter().any(|node| scene.process_of(*node) == process);
-        let own = self.saturations().filter(|(from, to, _)| is_among(*from) && is_among(*to));
+        let senders = nodes.iter().map(|node| scene.process_of(*node));
+        let own = senders.flat_map(|from| self.saturations_from(from, from)).filter(|(_, to, _)| is_among(*to));
         own.map(|(.., end)| end).chain(lasting).try_fold(of_faults, |since, end| (end <= now).then(|| since.max(end)))
     }
 
     /// Each link that has been saturated, and until when.
     pub(crate) fn saturations(&self) -> impl Iterator<Item = (NodeId, NodeId, Time)> {
-        self.events.iter().filter_map(|(event, period)| match *event {
+        self.saturations_from(FIRST_NODE, LAST_NODE)
+    }
+
+    /// Each saturated link whose sender is between `first` and `last`, and until when it was saturated.
+    fn saturations_from(&self, first: NodeId, last: NodeId) -> impl Iterator<Item = (NodeId, NodeId, Time)> {
+        let links = RunEvent::SaturatedLink(first, FIRST_NODE)..=RunEvent::SaturatedLink(last, LAST_NODE);
+        self.events.range(links).filter_map(|(event, period)| match *event {
             RunEvent::SaturatedLink(from, to) => Some((from, to, period.last)),
             _ => None,
         })

@@ -3,7 +3,7 @@
 //! Observations have no timestamps. A batch is as old as its first append, unless the world has reported its age.
 
 use tribunal_common::{Sequence, TopicIdPartition};
-use tribunal_contract::{SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, Span, Time};
 
 /// A producer has at most five batches in flight, so a replica lacks no more of those that a replaced leader has.
 const REMEMBERED: usize = 6;
@@ -13,9 +13,9 @@ pub(crate) struct Expiry {
     /// `producer.id.expiration.ms`. `None` while no producer may expire.
     pub(crate) limit: Option<Span>,
     /// The age of the batch that has arrived last, and the time of its arrival if that is known. By producer id and partition number.
-    pub(crate) ages: SortedMap<(i64, i32), (Span, Option<Time>)>,
+    pub(crate) ages: IndexedMap<(i64, i32), (Span, Option<Time>)>,
     /// By partition and producer: the last sequence number and the arrival of each of its newest batches.
-    newest: SortedMap<(TopicIdPartition, i64), Vec<(i32, Arrival)>>,
+    newest: IndexedMap<(TopicIdPartition, i64), Vec<(i32, Arrival)>>,
 }
 
 /// The first append of a batch, and its age at that time.

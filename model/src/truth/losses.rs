@@ -91,7 +91,7 @@ impl Partition {
     /// Makes `node`'s log the reference for what is committed.
     pub(crate) fn rebase(&mut self, at: Time, node: NodeId) {
         self.awaits_unclean_leader = false;
-        let Some(replica) = self.replicas.get(node.index()) else { return };
+        let Some(replica) = self.replicas.get(node) else { return };
         let lost = self.committed.rebase(&replica.log);
         if !lost.is_empty() {
             self.lose(at, lost);

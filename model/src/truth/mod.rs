@@ -3,6 +3,7 @@
 //! It only mirrors; [`crate::Invariants`] judge it. A broker's id is its node id.
 
 mod cause;
+mod changes;
 mod committed;
 mod compaction;
 mod events;
@@ -13,20 +14,28 @@ mod memory;
 mod metadata;
 mod partition;
 mod quorum;
+mod replicas;
+mod run;
 mod sequences;
 
+use std::sync::Arc;
+
 use tribunal_common::{METADATA_LOG, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
+use crate::partition_map::PartitionIndex;
 use crate::{Entity, ExcuseUses, Names, Property, Violation};
 
+pub(crate) use changes::Version;
 pub(crate) use committed::Holding;
 pub use events::RunEvent;
+pub(crate) use log::Below;
 pub(crate) use losses::{Fate, Lost};
 pub(crate) use metadata::{Metadata, News};
-pub(crate) use partition::{Cut, Leadership, Partition, Replica, Role};
+pub(crate) use partition::{Cut, Leadership, Partition};
 pub(crate) use quorum::{Member, Quorum, Snapshot};
+pub(crate) use replicas::{Replica, Role};
 
 /// Index of [`METADATA_LOG`] in [`Truth::partitions`].
 pub(crate) const QUORUM: usize = 0;
@@ -57,12 +66,15 @@ pub(crate) struct Node {
 /// Ground truth, mirrored from observations. The public methods are the questions that a world may ask.
 #[derive(Clone, Debug)]
 pub struct Truth {
-    pub(crate) names: Names,
+    /// Shared, like `ids`, among the states of the model checker.
+    pub(crate) names: Arc<Names>,
     pub(crate) nodes: Vec<Node>,
-    /// The index into `partitions` of each partition, sorted by partition.
-    ids: Vec<(TopicIdPartition, usize)>,
-    recent: (TopicIdPartition, usize),
+    /// The index into `partitions` of each partition.
+    ids: Arc<PartitionIndex>,
     pub(crate) partitions: Vec<Partition>,
+    pub(crate) changes: changes::Changes,
+    /// The producers that use acks=all.
+    pub(crate) acks_all: SortedSet<NodeId>,
     pub(crate) metadata: Metadata,
     pub(crate) quorum: Quorum,
     pub(crate) expiry: expiry::Expiry,
@@ -73,42 +85,47 @@ pub struct Truth {
 
 impl Truth {
     pub(crate) fn new(names: Names, voters: Vec<i32>) -> Truth {
-        Truth {
-            names,
+        let mut truth = Truth {
+            names: Arc::new(names),
             nodes: Vec::new(),
-            ids: vec![(METADATA_LOG, QUORUM)],
-            recent: (METADATA_LOG, QUORUM),
-            partitions: vec![Partition::new(METADATA_LOG)],
+            ids: Arc::default(),
+            partitions: Vec::new(),
+            changes: Default::default(),
+            acks_all: SortedSet::new(),
             metadata: Metadata::default(),
             quorum: Quorum::new(voters),
             expiry: Default::default(),
             events: SortedMap::new(),
             clocks: Default::default(),
             uses: ExcuseUses::default(),
-        }
+        };
+        truth.index(METADATA_LOG);
+        truth
     }
 
-    /// The index of a partition. A new partition is added.
+    /// The index of a partition that is about to change. A new partition is added.
     #[inline]
     pub(crate) fn index(&mut self, id: TopicIdPartition) -> usize {
-        if self.recent.0 == id {
-            return self.recent.1;
-        }
-        let index = match self.ids.binary_search_by_key(&id, |(id, _)| *id) {
-            Ok(place) => self.ids[place].1,
-            Err(place) => {
-                self.partitions.push(Partition::new(id));
-                self.ids.insert(place, (id, self.partitions.len() - 1));
-                self.partitions.len() - 1
-            }
-        };
-        self.recent = (id, index);
+        let index = self.ids.get(id).unwrap_or_else(|| self.add(id));
+        self.changes.note(index);
         index
     }
 
+    #[cold]
+    fn add(&mut self, id: TopicIdPartition) -> usize {
+        self.partitions.push(Partition::new(id));
+        Arc::make_mut(&mut self.ids).add(id)
+    }
+
+    /// The index of a partition, if it is known.
+    #[inline]
+    pub(crate) fn index_of(&self, id: TopicIdPartition) -> Option<usize> {
+        self.ids.get(id)
+    }
+
+    #[inline]
     fn get(&self, id: TopicIdPartition) -> Option<&Partition> {
-        let place = self.ids.binary_search_by_key(&id, |(id, _)| *id).ok()?;
-        Some(&self.partitions[self.ids[place].1])
+        self.partitions.get(self.ids.get(id)?)
     }
 
     pub(crate) fn node(&self, node: NodeId) -> Option<&Node> {
@@ -141,7 +158,8 @@ impl Truth {
         let state = self.node_mut(node);
         (state.down, state.registered, state.unfenced) = (true, false, false);
         state.crashes.push(Crash { at, power_lost });
-        for partition in self.partitions.iter_mut().filter(|p| p.replica(node).is_some()) {
+        for (index, partition) in self.partitions.iter_mut().enumerate().filter(|(_, p)| p.replica(node).is_some()) {
+            self.changes.note(index);
             partition.resigns(node, at);
             let replica = partition.replica_mut(node);
             (replica.settling, replica.role, replica.high_watermark) = (true, Role::Unknown, -1);
@@ -170,7 +188,7 @@ impl Truth {
 
     /// Every known partition except the metadata log, in order.
     pub fn partitions(&self) -> impl Iterator<Item = TopicIdPartition> + '_ {
-        self.ids.iter().filter(|(_, p)| *p != QUORUM && !self.partitions[*p].removed).map(|(id, _)| *id)
+        self.ids.iter().filter(|(_, p)| *p != QUORUM && !self.partitions[*p].removed).map(|(id, _)| id)
     }
 
     /// Whether a partition's topic is deleted or unknown. Its replicas are not followed then.
@@ -196,7 +214,7 @@ impl Truth {
 
     /// Whether some partition has lost committed records.
     pub fn has_lost_committed(&self) -> bool {
-        self.partitions().filter_map(|id| self.get(id)).any(|known| known.committed.first_void().is_some())
+        self.partitions[QUORUM + 1..].iter().any(|known| !known.removed && known.committed.has_void())
     }
 
     /// The number of offsets that a partition had committed, and that a later leader lacked.
@@ -222,7 +240,8 @@ impl Truth {
 
     /// The log start of a partition: the highest log start of its replicas. Records below are deleted, not lost.
     pub fn log_start(&self, partition: TopicIdPartition) -> i64 {
-        self.get(partition).map_or(0, |p| p.replicas().map(|(_, replica)| replica.log.start()).max().unwrap_or(0))
+        let replicas = self.get(partition).map_or(&[][..], |known| known.replicas.touched());
+        replicas.iter().map(|replica| replica.log.start()).max().unwrap_or(0)
     }
 
     /// The offset below which nobody owes the records of a partition. A crash may bring deleted records back, so earlier log
@@ -237,18 +256,18 @@ impl Truth {
 
     /// Whether `node`'s log has the batch that was appended at `base` in this leader epoch.
     pub fn has_batch(&self, partition: TopicIdPartition, node: NodeId, base: i64, epoch: i32) -> bool {
-        let batch = self.get(partition).and_then(|p| p.replica(node)?.log.batch_at(base));
-        batch.is_some_and(|batch| (batch.mark.base, batch.mark.epoch) == (base, epoch))
+        let batch = self.get(partition).and_then(|p| p.replica(node)?.log.mark_at(base));
+        batch.is_some_and(|batch| (batch.base, batch.epoch) == (base, epoch))
     }
 
     /// The leader epoch of the record at this offset of `node`'s log.
     pub fn epoch_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i32> {
-        Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.epoch)
+        self.get(partition)?.replica(node)?.log.epoch_at(offset)
     }
 
     /// The base offset of the batch that holds an offset in a replica's log.
     pub fn base_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i64> {
-        Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.base)
+        Some(self.get(partition)?.replica(node)?.log.mark_at(offset)?.base)
     }
 
     /// A replica's log start offset, and the highest one that it had before its log was last opened.
@@ -318,11 +337,12 @@ impl Truth {
         self.get(partition).is_some_and(|p| p.leads(node).is_some())
     }
 
+    #[inline]
     pub(crate) fn partition(&self, partition: TopicIdPartition) -> Option<&Partition> {
         self.get(partition)
     }
 
     pub(crate) fn topic_partitions(&self, topic: Uuid) -> impl Iterator<Item = usize> {
-        self.ids.iter().filter(move |(id, _)| id.topic == topic).map(|(_, p)| *p)
+        self.ids.of_topic(topic)
     }
 }

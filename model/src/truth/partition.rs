@@ -6,61 +6,8 @@ use tribunal_contract::{NodeId, SortedMap, Time};
 use super::committed::{Committed, Holding};
 use super::compaction::{Compaction, Wrong};
 use super::expiry::Arrival;
-use super::log::{Below, Log, empty_digest};
-use super::sequences::Sequences;
-
-/// The role that a replica reported in this incarnation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Role {
-    Unknown,
-    Follower,
-    Leader { epoch: i32 },
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Replica {
-    pub(crate) log: Log,
-    pub(crate) sequences: Sequences,
-    pub(crate) role: Role,
-    /// The high watermark last reported in this incarnation, -1 if none.
-    pub(crate) high_watermark: i64,
-    /// The highest high watermark that it has reported as leader of its current epoch, -1 if none.
-    pub(crate) exposed: i64,
-    /// Whether it is down, or restarted and still scanning its log. No property is checked on it then.
-    pub(crate) settling: bool,
-    /// The highest log end offset at any power loss since it last caught up. None if it has caught up since, or never
-    /// lost power.
-    pub(crate) end_before_power_loss: Option<i64>,
-    /// The leader epoch in which the committed metadata removed it from the assignment, if it did. Its log may then be
-    /// deleted, until it leads or follows in that epoch or a later one.
-    pub(crate) released: Option<i32>,
-    /// The log start offset before its log was last opened.
-    pub(crate) began_at: i64,
-}
-
-impl Default for Replica {
-    fn default() -> Replica {
-        Replica {
-            log: Log::default(),
-            sequences: Sequences::default(),
-            role: Role::Unknown,
-            high_watermark: -1,
-            exposed: -1,
-            settling: false,
-            end_before_power_loss: None,
-            released: None,
-            began_at: 0,
-        }
-    }
-}
-
-impl Replica {
-    /// It leads or follows in `epoch` from now on. It stays released if `epoch` is older than the epoch of its release.
-    pub(crate) fn start(&mut self, role: Role, epoch: i32) {
-        (self.role, self.settling) = (role, false);
-        self.released = self.released.filter(|released| epoch < *released);
-    }
-}
+use super::log::{Below, empty_digest};
+use super::replicas::{Replica, Replicas, Role};
 
 /// A leader that has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -95,7 +42,7 @@ pub(crate) struct Start {
 pub(crate) struct Partition {
     pub(crate) id: TopicIdPartition,
     pub(crate) removed: bool,
-    pub(super) replicas: Vec<Replica>,
+    pub(super) replicas: Replicas,
     /// The offsets of batches that a leader took again, because its log begins above the first ones or their producer expired.
     pub(crate) taken_again: Vec<i64>,
     /// The base offsets and leader epochs of batches that a leader took with any number, because it did not know their producer.
@@ -147,7 +94,7 @@ impl Partition {
         Partition {
             id,
             removed: false,
-            replicas: Vec::new(),
+            replicas: Replicas::default(),
             taken_again: Vec::new(),
             beginnings: Vec::new(),
             furthest: Default::default(),
@@ -175,19 +122,28 @@ impl Partition {
 
     #[inline]
     pub(crate) fn replica(&self, node: NodeId) -> Option<&Replica> {
-        self.replicas.get(node.index())
+        self.replicas.get(node)
     }
 
     #[inline]
     pub(crate) fn replica_mut(&mut self, node: NodeId) -> &mut Replica {
-        if self.replicas.len() <= node.index() {
-            self.replicas.resize_with(node.index() + 1, Replica::default);
-        }
-        &mut self.replicas[node.index()]
+        self.replicas.get_mut(node)
     }
 
     pub(crate) fn replicas(&self) -> impl Iterator<Item = (NodeId, &Replica)> {
-        self.replicas.iter().enumerate().map(|(index, replica)| (NodeId(index as u32), replica))
+        self.replicas.iter()
+    }
+
+    /// The number of replicas whose logs reach `end` now, which must be positive.
+    #[inline]
+    pub(crate) fn count_reaching(&self, end: i64) -> usize {
+        self.replicas.touched().iter().filter(|replica| replica.log.end() >= end).count()
+    }
+
+    /// The offset below which every replica has deleted its records.
+    pub(crate) fn deleted_everywhere(&self) -> i64 {
+        let logs = self.replicas.touched().iter().map(|replica| &replica.log);
+        logs.filter(|log| log.end() > 0).map(|log| log.start()).min().unwrap_or(0)
     }
 
     pub(crate) fn isr(&self) -> &[i32] {
@@ -233,11 +189,11 @@ impl Partition {
     #[inline]
     pub(crate) fn expose(&mut self, node: NodeId, end: i64, epoch: i32, at: Time) {
         let before = self.committed.end();
-        let Some(leader) = self.replicas.get(node.index()) else { return };
+        let Some(leader) = self.replicas.get(node) else { return };
         self.committed.expose(&leader.log, end, epoch, node, at);
         // After an unclean election a log may start beyond what is committed, so `begin_at` had nothing to compare it with.
         if self.committed.has_void() || leader.log.base() > before {
-            for replica in self.replicas.iter_mut().filter(|replica| replica.log.start() > before) {
+            for replica in self.replicas.touched_mut().iter_mut().filter(|replica| replica.log.start() > before) {
                 replica.log.forget_what_differed(|offset| self.committed.seed_at(offset));
             }
         }
@@ -261,7 +217,26 @@ impl Partition {
                 self.replica_mut(node).sequences.truncate(mark.base);
             }
         }
-        self.replica_mut(node).log.append(mark);
+        self.push(node, mark);
+    }
+
+    /// Adds a batch at the end of `node`'s log.
+    #[inline]
+    fn push(&mut self, node: NodeId, mark: BatchMark) {
+        let completes_run = self.replica_mut(node).log.append(mark);
+        if completes_run {
+            self.share_last_run(node);
+        }
+    }
+
+    /// Lets `node`'s log use another log's copy of its last complete run, if there is one.
+    fn share_last_run(&mut self, node: NodeId) {
+        let Some(own) = self.replica(node) else { return };
+        let others = self.replicas().filter(|(other, _)| *other != node).map(|(_, replica)| &replica.log);
+        let copy = std::iter::once(&self.committed.log).chain(others).find_map(|log| log.equal_run(&own.log));
+        if let Some(copy) = copy {
+            self.replica_mut(node).log.share_last_run(copy);
+        }
     }
 
     /// `node` appended a batch of a compacted log. Mirrors the batches that were there before compaction. Returns false,
@@ -285,7 +260,7 @@ impl Partition {
                 if end < self.committed.log.base() {
                     self.restart(node, self.committed.log.base());
                 }
-                marks.into_iter().for_each(|mark| self.replica_mut(node).log.append(mark));
+                marks.into_iter().for_each(|mark| self.push(node, mark));
                 Ok(true)
             }
             // The log is from before an unclean election. What was compacted of its records is forgotten.
@@ -324,11 +299,9 @@ impl Partition {
     /// log to the leader's log start and keeps its own records below until its next fetch tells it that start (as in
     /// Kafka). By then nobody can read them.
     pub(crate) fn begin_at(&mut self, node: NodeId, start: i64) {
-        self.replica_mut(node).log.start_at(start);
-        let committed = &self.committed;
-        if let Some(replica) = self.replicas.get_mut(node.index()) {
-            replica.log.forget_what_differed(|offset| committed.seed_at(offset));
-        }
+        let log = &mut self.replicas.get_mut(node).log;
+        log.start_at(start);
+        log.forget_what_differed(|offset| self.committed.seed_at(offset));
     }
 
     /// `node` leads from now on, with a log that ends at `end`.
@@ -372,7 +345,7 @@ impl Partition {
     pub(crate) fn holds_from_former_start(&self, node: NodeId, offset: i64) -> bool {
         self.replica(node).is_some_and(|replica| {
             let began_at = replica.began_at;
-            if began_at <= replica.log.start() || replica.log.batch_at(began_at).is_none() {
+            if began_at <= replica.log.start() || replica.log.mark_at(began_at).is_none() {
                 return false;
             }
             let mut log = replica.log.clone();

@@ -1,9 +1,9 @@
 //! The sequence numbers of idempotent producers in one replica's log, in which a gap shows.
 
-use std::collections::VecDeque;
-
 use tribunal_common::Sequence;
 use tribunal_contract::SortedMap;
+
+use crate::packed::{Packed, Row};
 
 /// The newest number of a producer: its epoch and the sequence number of its last record.
 type Newest = (i16, i32);
@@ -16,13 +16,29 @@ struct Numbered {
     before: Option<Newest>,
 }
 
+/// Stands for the epoch of a producer that a log did not know. It is below every epoch.
+const NO_EPOCH: i64 = i16::MIN as i64 - 1;
+
+impl Row<4> for Numbered {
+    fn to_numbers(self) -> [i64; 4] {
+        let (epoch, last) = self.before.map_or((NO_EPOCH, 0), |(epoch, last)| (epoch.into(), last.into()));
+        [self.base, self.producer, epoch, last]
+    }
+
+    fn from_numbers([base, producer, epoch, last]: [i64; 4]) -> Numbered {
+        Numbered { base, producer, before: (epoch != NO_EPOCH).then_some((epoch as i16, last as i32)) }
+    }
+}
+
 /// The sequence numbers of a log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Sequences {
     newest: SortedMap<i64, Newest>,
     /// The newest batches, so that a truncation can be followed.
-    batches: VecDeque<Numbered>,
-    /// The offset up to which batches were forgotten.
+    batches: Packed<Numbered, 4>,
+    /// The number of `batches` that are older than the newest [`KEPT`] have been. They count as forgotten.
+    expired: usize,
+    /// The offset up to which batches were forgotten that `batches` no longer has.
     forgotten: i64,
     /// The offset at which the log began anew. Its replica knows no producer from below it.
     pub(crate) began: i64,
@@ -33,17 +49,29 @@ pub(crate) struct Sequences {
 /// The number of batches that are kept. Truncations are seldom longer.
 const KEPT: usize = 4_096;
 
+/// The number of expired batches that are freed at once.
+const FREED_AT_ONCE: usize = KEPT / 2;
+
 impl Sequences {
+    pub(super) const fn new() -> Sequences {
+        Sequences {
+            newest: SortedMap::new(),
+            batches: Packed::new(),
+            expired: 0,
+            forgotten: 0,
+            began: 0,
+            dropped: SortedMap::new(),
+        }
+    }
+
     /// Appends a batch at offset `base`. Returns the sequence number that should have followed, if it is another one. A
     /// producer that the log does not know begins with any number.
     pub(crate) fn append(&mut self, base: i64, batch: &Sequence) -> Option<i32> {
         let last = (batch.epoch, batch.last);
         let before = self.newest.insert(batch.producer, last);
-        self.batches.push_back(Numbered { base, producer: batch.producer, before });
-        if self.batches.len() > KEPT
-            && let Some(oldest) = self.batches.pop_front()
-        {
-            self.forgotten = oldest.base + 1;
+        self.batches.push(Numbered { base, producer: batch.producer, before });
+        if self.batches.len() - self.expired > KEPT {
+            self.expire_oldest();
         }
         let due = match before? {
             (epoch, last) if epoch == batch.epoch => last.checked_add(1).unwrap_or(0),
@@ -52,13 +80,31 @@ impl Sequences {
         (due != batch.first).then_some(due)
     }
 
+    /// Forgets the oldest batch that is still kept.
+    fn expire_oldest(&mut self) {
+        self.expired += 1;
+        if self.expired == FREED_AT_ONCE {
+            self.forgotten = self.forgotten_below();
+            self.batches = self.batches.iter_from(self.expired).collect();
+            self.expired = 0;
+        }
+    }
+
+    /// The offset below which a truncation cannot be followed.
+    fn forgotten_below(&self) -> i64 {
+        let last_expired = self.expired.checked_sub(1).and_then(|index| self.batches.get(index));
+        last_expired.map_or(self.forgotten, |batch| batch.base + 1)
+    }
+
+    /// The index in `batches` of the first kept batch that begins at `offset` or later.
+    fn first_from(&self, offset: i64) -> usize {
+        self.batches.partition_point(|batch| batch.base < offset).max(self.expired)
+    }
+
     /// Whether the batch at `base` was the first of its producer that this log knew.
     pub(crate) fn began_at(&self, base: i64, producer: i64) -> bool {
-        self.batches
-            .iter()
-            .rev()
-            .take_while(|batch| batch.base >= base)
-            .any(|batch| batch.base == base && batch.producer == producer && batch.before.is_none())
+        let mut at_base = self.batches.iter_from(self.first_from(base)).take_while(|batch| batch.base == base);
+        at_base.any(|batch| batch.producer == producer && batch.before.is_none())
     }
 
     /// Whether the log had this batch before it began anew.
@@ -68,11 +114,11 @@ impl Sequences {
 
     /// Removes the batches at `end` and above.
     pub(crate) fn truncate(&mut self, end: i64) {
-        if end < self.forgotten {
+        if end < self.forgotten_below() {
             *self = Sequences { forgotten: end, began: self.began.min(end), ..Sequences::default() };
             return;
         }
-        while let Some(last) = self.batches.pop_back_if(|last| last.base >= end) {
+        for last in self.batches.split_off(self.first_from(end)).into_iter().rev() {
             match last.before {
                 Some(before) => self.newest.insert(last.producer, before),
                 None => self.newest.remove(&last.producer),
@@ -143,6 +189,19 @@ mod tests {
         assert_eq!(log.began, 0);
         log.restart(9);
         assert_eq!(log.began, 9);
+    }
+
+    #[test]
+    fn a_truncation_is_followed_through_the_kept_batches() {
+        let count = 2 * KEPT as i32 + 5;
+        let mut log = Sequences::default();
+        (0..count).for_each(|n| _ = log.append(n.into(), &batch(7, 0, n, n)));
+        let oldest_kept = count - KEPT as i32;
+        for (end, due) in [(oldest_kept, Some(oldest_kept)), (oldest_kept - 1, None)] {
+            let mut cut = log.clone();
+            cut.truncate(end.into());
+            assert_eq!(cut.append(end.into(), &batch(7, 0, 0, 0)), due);
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use tribunal_common::BatchMark;
 use tribunal_contract::{NodeId, Time};
 
 use crate::invariants::Verdict;
-use crate::truth::{Holding, QUORUM};
+use crate::truth::{Below, Holding, QUORUM};
 use crate::{Property, Truth};
 
 /// `node` has appended `batch`.
@@ -16,8 +16,8 @@ pub(in crate::invariants) fn check(truth: &Truth, at: Time, node: NodeId, batch:
     let partition = &truth.partitions[QUORUM];
     let Some(mine) = partition.replica(node).and_then(|replica| replica.log.last()) else { return Ok(()) };
     for (other, replica) in partition.replicas().filter(|(other, replica)| *other != node && !replica.settling) {
-        let Some(theirs) = replica.log.batch_at(batch.last) else { continue };
-        if theirs.mark.epoch == batch.epoch && theirs.digest != mine.digest {
+        let has_same_epoch = replica.log.epoch_at(batch.last) == Some(batch.epoch);
+        if has_same_epoch && replica.log.below(batch.last + 1) != Below::Digest(mine.digest) {
             let detail = format!(
                 "{} and {} have a metadata batch at offset {} in epoch {} and differ in it or before it",
                 truth.names.of_node(other),

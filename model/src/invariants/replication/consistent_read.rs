@@ -8,17 +8,52 @@ use tribunal_contract::{NodeId, Time};
 
 use crate::digest;
 use crate::invariants::Verdict;
-use crate::truth::Fate;
+use crate::truth::{Fate, Partition};
 use crate::{Property, Truth};
 
-/// Digests of the records read, by partition and offset. Zero means that nobody has read the offset yet.
+/// The records that were read, by index of the partition.
 #[derive(Clone, Debug, Default, Hash)]
 pub(in crate::invariants) struct Reads {
-    partitions: Vec<Vec<u64>>,
+    partitions: Vec<Digests>,
 }
 
-/// Reads at offsets beyond this are not checked: the digests are kept in a dense array.
-const MAX_OFFSET: i64 = 1 << 26;
+/// Reads further than this beyond the first kept offset are not checked: the digests are kept in a dense array.
+const MAX_OFFSETS: usize = 1 << 26;
+
+/// The digests of so many records stay after every replica has deleted them, because a consumer may have fetched them before.
+const KEPT_AFTER_DELETION: i64 = 1 << 16;
+
+/// The digests of the records read from one partition, by offset. Zero means that nobody has read the offset yet.
+#[derive(Clone, Debug, Default, Hash)]
+struct Digests {
+    /// The offset of the first digest.
+    base: i64,
+    all: Vec<u64>,
+}
+
+impl Digests {
+    /// The digest of an offset, unless the offset is out of range.
+    #[inline]
+    fn at(&mut self, offset: i64, partition: &Partition) -> Option<&mut u64> {
+        if self.all.len() == self.all.capacity() {
+            self.forget_below(partition.deleted_everywhere() - KEPT_AFTER_DELETION);
+        }
+        let index = usize::try_from(offset.checked_sub(self.base)?).ok().filter(|index| *index < MAX_OFFSETS)?;
+        if self.all.len() <= index {
+            self.all.resize(index + 1, 0);
+        }
+        self.all.get_mut(index)
+    }
+
+    /// Drops the digests below `offset`, if they are enough to pay for moving the others.
+    fn forget_below(&mut self, offset: i64) {
+        let Ok(count) = usize::try_from(offset - self.base) else { return };
+        if count > self.all.len() / 4 {
+            self.all.drain(..count.min(self.all.len()));
+            self.base = offset;
+        }
+    }
+}
 
 impl Reads {
     #[inline]
@@ -34,23 +69,16 @@ impl Reads {
         key: Option<&[u8]>,
         value: Option<&[u8]>,
     ) -> Verdict {
-        if !(0..MAX_OFFSET).contains(&offset) {
-            return Ok(());
-        }
         if self.partitions.len() <= p {
-            self.partitions.resize_with(p + 1, Vec::new);
+            self.partitions.resize_with(p + 1, Digests::default);
         }
-        let reads = &mut self.partitions[p];
-        let index = offset as usize;
-        if reads.len() <= index {
-            reads.resize(index + 1, 0);
-        }
+        let partition = &truth.partitions[p];
+        let Some(known) = self.partitions[p].at(offset, partition) else { return Ok(()) };
         let digest = digest::optional(digest::optional(timestamp as u64, key), value) | 1;
-        let first = core::mem::replace(&mut reads[index], digest);
+        let first = core::mem::replace(known, digest);
         if first == 0 || first == digest {
             return Ok(());
         }
-        let partition = &truth.partitions[p];
         if partition.fate(offset) == Fate::TakenBack || partition.was_exposed_out_of_office(offset) {
             return Ok(());
         }

@@ -58,7 +58,7 @@ impl Scene for World<'_> {
             let name = path.strip_prefix(replica.log.dir())?.strip_prefix('/')?;
             Some((name.strip_suffix(".log")?.parse().ok()?, disk.lengths(path)?.0))
         };
-        disk.paths().filter_map(segment).collect()
+        disk.paths_in(replica.log.dir()).filter_map(segment).collect()
     }
 
     fn transaction_log(&self, node: NodeId, id: &Str) -> Option<TopicIdPartition> {
