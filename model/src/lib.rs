@@ -42,6 +42,7 @@ mod identities;
 mod invariants;
 pub mod libraries;
 mod listeners;
+mod lookup;
 mod names;
 mod objectives;
 mod outboxes;
@@ -69,8 +70,8 @@ pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses, 
 pub use excuses::{ClockUse, UncleanElection, holds_up_a_broker, programs as program_excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
-    Account, Acknowledgements, Begin, History, Judgement, LostRecords, Op, OpKind, PartitionRef, Pipeline, Promises,
-    SendCounts, ValueRef, Values, processed,
+    Account, Acknowledgements, Begin, Excerpt, History, Judgement, LostRecords, Op, OpKind, PackedValue, PartitionRef,
+    Pipeline, Promises, SendCounts, ValueRef, Values, processed,
 };
 pub use identities::{Identities, Identity};
 pub use invariants::{Invariants, ModelConfig, Sampled};

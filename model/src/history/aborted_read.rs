@@ -33,7 +33,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if !analysis.identifies(read.value) {
             continue;
         }
-        cases.add(analysis, Property::AbortedRead, read.partition, || {
+        cases.add(Property::AbortedRead, read.partition, || {
             let (called, shown) = (analysis.called(read.partition), analysis.shown(read.value));
             let (consumer, at) = (analysis.names.of_node(read.consumer), analysis.names.seconds(read.at));
             let failed = analysis.names.seconds(failed);

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::{SortedMap, SortedSet, Time};
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Time};
+use tribunal_protocol::Uuid;
 
-use super::analysis::{Ack, Analysis};
-use super::{Begin, OpKind, PartitionRef, Promises, ValueRef};
-use crate::{Entity, Excuse, Property, RunEvent, Subject, Violation};
+use super::analysis::Analysis;
+use super::records::Ack;
+use super::{Begin, OpKind, Promises, ValueRef};
+use crate::{Entity, Excuse, Names, Property, RunEvent, Subject, Violation};
 
 /// The acknowledged records of the partitions that a group or a consumer has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +36,20 @@ impl Account {
             .into_iter()
             .filter_map(|cause| Some((cause, *self.missed.get(cause)?)))
     }
+
+    fn add(&mut self, other: Account) {
+        self.once += other.once;
+        for (cause, records) in other.repeated {
+            *self.repeated.entry(cause).or_default() += records;
+        }
+        for (cause, records) in other.missed {
+            *self.missed.entry(cause).or_default() += records;
+        }
+    }
+
+    fn records(&self) -> u64 {
+        self.once + self.repeated.values().chain(self.missed.values()).sum::<u64>()
+    }
 }
 
 const COMPACTED: &str = "compaction removed them";
@@ -42,8 +59,10 @@ const TOPIC_DELETED: &str = "their topic was deleted before it read them";
 const BEGAN_LATER: &str = "it began after them; set auto.offset.reset=earliest";
 const RESET: &str = "its offset was out of range and it went past them; set auto.offset.reset=earliest";
 
-#[derive(Default)]
+/// What one reader has done in one partition.
 struct Reading<'p> {
+    /// The index of the reader.
+    reader: usize,
     /// After a loss, one offset has had two records.
     polls: Vec<(i64, ValueRef)>,
     /// Each new position, its time, and whether a reset led there.
@@ -57,117 +76,202 @@ struct Reading<'p> {
     may_seek: bool,
 }
 
-pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) -> Vec<Account> {
-    let names: SortedMap<_, _> = promises
-        .readers
-        .iter()
-        .map(|(node, group)| {
-            (*node, group.as_ref().map_or_else(|| analysis.names.of_node(*node), |group| format!("group {group}")))
-        })
-        .collect();
-    // Readers are numbered in the order of their names, which spares each record a comparison of texts.
-    let ordered = Vec::from_iter(SortedSet::from_iter(names.values().map(String::as_str)));
-    let numbers: SortedMap<_, _> =
-        names.iter().map(|(node, name)| (*node, ordered.partition_point(|other| **other < **name))).collect();
-    let mut readings: SortedMap<PartitionRef, SortedMap<usize, Reading<'_>>> = SortedMap::new();
-    for op in analysis.history.ops().iter().take_while(|_| !names.is_empty()) {
-        let (OpKind::Polled { partition, offset, .. }
-        | OpKind::Assigned { partition, offset }
-        | OpKind::Reset { partition, offset, .. }) = op.kind
-        else {
-            continue;
+/// The groups and consumers to account for.
+pub(super) struct Readers<'p> {
+    promises: &'p Promises,
+    /// Their names, in ascending order.
+    names: Vec<String>,
+    /// The index in `names` for each client.
+    indices: IndexedMap<NodeId, usize>,
+}
+
+/// The accounts of some parts of a history.
+#[derive(Default)]
+pub(super) struct Accounts {
+    /// By the index of the reader. They have no names yet.
+    by_reader: SortedMap<usize, Account>,
+    skips: SortedMap<SkipKind, Skip>,
+}
+
+/// What the skipped records of one violation have in common.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SkipKind {
+    reader: usize,
+    cause: &'static str,
+    /// The excuse that they need, and their topic, which `allow_on` may name. `None` if the reader was not owed them.
+    owed: Option<(Excuse, Uuid)>,
+}
+
+/// The records of one [`SkipKind`].
+struct Skip {
+    /// `None` for a consumer without a group.
+    group: Option<String>,
+    first_partition: TopicIdPartition,
+    first_acknowledged: Time,
+    count: u64,
+    /// The partition and offset of each, if the reader was owed them.
+    owed: Vec<(TopicIdPartition, i64)>,
+}
+
+impl<'p> Readers<'p> {
+    pub(super) fn new(promises: &'p Promises, names: &Names) -> Readers<'p> {
+        let name = |node: NodeId, group: &Option<String>| match group {
+            Some(group) => format!("group {group}"),
+            None => names.of_node(node),
         };
-        let Some(&number) = numbers.get(&op.node) else { continue };
-        let reading = readings.entry(partition).or_default().entry(number).or_insert_with(|| Reading {
-            group: promises.readers[&op.node].as_deref(),
-            is_from_earliest: match promises.begins.get(&op.node) {
+        let of_clients = Vec::from_iter(promises.readers.iter().map(|(node, group)| (*node, name(*node, group))));
+        let names = Vec::from_iter(SortedSet::from_iter(of_clients.iter().map(|(_, name)| name.clone())));
+        let indices =
+            of_clients.iter().map(|(node, name)| (*node, names.partition_point(|other| other < name))).collect();
+        Readers { promises, names, indices }
+    }
+
+    /// The accounts of one part of a history.
+    pub(super) fn accounts(&self, analysis: &Analysis) -> Accounts {
+        let mut accounts = Accounts::default();
+        if self.names.is_empty() {
+            return accounts;
+        }
+        let readings = self.readings(analysis);
+        for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition) {
+            for reading in readings[acks[0].partition.index()].values() {
+                accounts.count(analysis, self.promises, reading, acks);
+            }
+        }
+        accounts
+    }
+
+    /// For each partition, the reading of each reader that has one.
+    fn readings(&self, analysis: &Analysis) -> Vec<SortedMap<usize, Reading<'p>>> {
+        let mut readings = Vec::from_iter(analysis.history.partitions.iter().map(|_| SortedMap::new()));
+        for op in analysis.history.ops() {
+            let (OpKind::Polled { partition, offset, .. }
+            | OpKind::Assigned { partition, offset }
+            | OpKind::Reset { partition, offset, .. }) = op.kind
+            else {
+                continue;
+            };
+            let Some(&reader) = self.indices.get(&op.node) else { continue };
+            let reading = readings[partition.index()].entry(reader).or_insert_with(|| self.begin(reader, op.node));
+            match op.kind {
+                OpKind::Polled { value, .. } => reading.polls.push((offset, value)),
+                kind => reading.jumps.push((offset, op.at, matches!(kind, OpKind::Reset { .. }))),
+            }
+        }
+        readings.iter_mut().flat_map(SortedMap::values_mut).for_each(|reading| reading.polls.sort());
+        readings
+    }
+
+    /// An empty reading, with the settings of the reader's client `node`.
+    fn begin(&self, reader: usize, node: NodeId) -> Reading<'p> {
+        let promises = self.promises;
+        Reading {
+            reader,
+            polls: Vec::new(),
+            jumps: Vec::new(),
+            group: promises.readers[&node].as_deref(),
+            is_committed: promises.read_committed.contains(&node),
+            is_from_earliest: match promises.begins.get(&node) {
                 Some((_, begin)) => *begin == Begin::Earliest,
-                None => promises.to_earliest.contains(&op.node),
+                None => promises.to_earliest.contains(&node),
             },
-            may_seek: promises.seeking.contains(&op.node),
-            is_committed: promises.read_committed.contains(&op.node),
-            ..Reading::default()
-        });
-        match op.kind {
-            OpKind::Polled { value, .. } => reading.polls.push((offset, value)),
-            kind => reading.jumps.push((offset, op.at, matches!(kind, OpKind::Reset { .. }))),
+            may_seek: promises.seeking.contains(&node),
         }
     }
-    readings.values_mut().flat_map(SortedMap::values_mut).for_each(|reading| reading.polls.sort_unstable());
-    let (mut accounts, mut skipped) = (SortedMap::<&str, Account>::new(), SortedMap::new());
-    for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition).take_while(|_| !names.is_empty()) {
-        for (number, reading) in readings.get(&acks[0].partition).into_iter().flatten() {
-            let (name, mut next) = (&ordered[*number], 0);
-            let account =
-                accounts.entry(name).or_insert_with(|| Account { reader: (*name).to_owned(), ..Account::default() });
-            for ack in acks {
-                let record = (ack.offset, ack.value);
-                // Mostly the polls of one record follow those of the record before.
-                if reading.polls.get(next) != Some(&record) {
-                    next = reading.polls.partition_point(|poll| *poll < record);
-                }
-                let times = reading.polls[next..].iter().take_while(|poll| **poll == record).count();
-                next += times;
-                match times {
-                    _ if times == 0 || !analysis.is_read(ack) => {
-                        let cause = reading.missed(analysis, ack, promises);
-                        *account.missed.entry(cause).or_default() += 1;
-                        let excuse = reading.excuse_needed(analysis, ack, cause);
-                        let is_skip = reading.group.is_none() && [DELETED, BEGAN_LATER, RESET].contains(&cause);
-                        if is_skip || excuse.is_some() {
-                            // A violation has one topic, which `allow_on` may name.
-                            let topic = excuse.map(|_| analysis.history.partition(ack.partition).topic);
-                            let skip = Skip { group: reading.group, cause, excuse, records: Vec::new() };
-                            skipped.entry((*name, cause, excuse, topic)).or_insert(skip).records.push(ack);
-                        }
-                    }
-                    1 => account.once += 1,
-                    _ => {
-                        let is_reset =
-                            reading.jumps.iter().rfind(|jump| jump.0 <= ack.offset).is_some_and(|jump| jump.2);
-                        *account
-                            .repeated
-                            .entry(if is_reset {
-                                "its position was reset"
-                            } else {
-                                "it resumed from an earlier offset"
-                            })
-                            .or_default() += 1;
-                    }
-                }
+
+    /// The account of each reader in the order of their names, and a violation for each kind of skipped records.
+    pub(super) fn conclude(&self, Accounts { by_reader, skips }: Accounts) -> (Vec<Account>, Vec<Violation>) {
+        let named =
+            by_reader.into_iter().map(|(index, account)| Account { reader: self.names[index].clone(), ..account });
+        let violations = skips.into_iter().map(|(kind, skip)| skip.violation(kind, &self.names[kind.reader]));
+        (named.collect(), violations.collect())
+    }
+}
+
+impl Accounts {
+    /// Counts each of `acks`, which are those of the partition of `reading`, as polled once, polled again or missed.
+    fn count(&mut self, analysis: &Analysis, promises: &Promises, reading: &Reading<'_>, acks: &[Ack]) {
+        let mut account = Account::default();
+        let mut next = 0;
+        for ack in acks {
+            let record = (ack.offset, ack.value);
+            // Mostly the polls of one record follow those of the record before.
+            if reading.polls.get(next) != Some(&record) {
+                next = reading.polls.partition_point(|poll| *poll < record);
+            }
+            let times = reading.polls[next..].iter().take_while(|poll| **poll == record).count();
+            next += times;
+            if times == 0 || !ack.is_read {
+                let cause = reading.missed(analysis, ack, promises);
+                *account.missed.entry(cause).or_default() += 1;
+                self.note_missed(analysis, reading, ack, cause);
+            } else if times == 1 {
+                account.once += 1;
+            } else {
+                *account.repeated.entry(reading.repeated(ack.offset)).or_default() += 1;
+            }
+        }
+        self.by_reader.entry(reading.reader).or_default().add(account);
+    }
+
+    /// Keeps a missed record for a violation, if the reader was owed it, or has no group and went past it.
+    fn note_missed(&mut self, analysis: &Analysis, reading: &Reading<'_>, ack: &Ack, cause: &'static str) {
+        let excuse = reading.excuse_needed(analysis, ack, cause);
+        let is_skip = reading.group.is_none() && [DELETED, BEGAN_LATER, RESET].contains(&cause);
+        if !is_skip && excuse.is_none() {
+            return;
+        }
+        let id = analysis.history.partition(ack.partition);
+        let kind = SkipKind { reader: reading.reader, cause, owed: excuse.map(|excuse| (excuse, id.topic)) };
+        let skip = self.skips.entry(kind).or_insert_with(|| Skip {
+            group: reading.group.map(str::to_owned),
+            first_partition: id,
+            first_acknowledged: ack.at,
+            count: 0,
+            owed: Vec::new(),
+        });
+        skip.count += 1;
+        if excuse.is_some() {
+            skip.owed.push((id, ack.offset));
+        }
+    }
+
+    /// Adds the accounts of a later part.
+    pub(super) fn add(&mut self, other: Accounts) {
+        for (reader, account) in other.by_reader {
+            self.by_reader.entry(reader).or_default().add(account);
+        }
+        for (kind, skip) in other.skips {
+            if let Some(known) = self.skips.get_mut(&kind) {
+                known.count += skip.count;
+                known.owed.extend(skip.owed);
+            } else {
+                self.skips.insert(kind, skip);
             }
         }
     }
-    violations.extend(skipped.into_iter().map(|((reader, ..), skip)| skip.violation(analysis, reader)));
-    accounts.into_values().collect()
+
+    pub(super) fn has_missed_records(&self) -> bool {
+        self.by_reader.values().any(|account| !account.missed.is_empty())
+    }
+
+    /// Whether every account has exactly so many records.
+    pub(super) fn all_cover(&self, records: u64) -> bool {
+        self.by_reader.values().all(|account| account.records() == records)
+    }
 }
 
-/// The records that one reader has skipped for one cause.
-struct Skip<'a> {
-    group: Option<&'a str>,
-    cause: &'static str,
-    /// `None` if the reader was not owed these records.
-    excuse: Option<Excuse>,
-    records: Vec<&'a Ack>,
-}
-
-impl Skip<'_> {
+impl Skip {
     /// Says that `reader` has skipped these records, at the place of the first one.
-    fn violation(&self, analysis: &Analysis, reader: &str) -> Violation {
+    fn violation(self, kind: SkipKind, reader: &str) -> Violation {
         let property = if self.group.is_some() { Property::GroupSkipped } else { Property::ReaderSkipped };
-        let first = self.records[0];
-        let count_in_words = crate::groups::records(self.records.len() as u64);
-        let detail = format!("{reader} never polled {count_in_words}: {}", self.cause);
-        let mut violation = analysis.violation(property, first.partition, first.at, detail);
+        let detail = format!("{reader} never polled {}: {}", crate::groups::records(self.count), kind.cause);
         // A user can accept the harm by naming its excuse. That is matched record by record, so each one becomes a subject.
-        if self.excuse.is_some() {
-            let entity = self.group.map(|group| Entity::Group(group.into()));
-            violation.subjects.extend(self.records.iter().map(|ack| {
-                let record = Subject::between(analysis.history.partition(ack.partition), ack.offset, ack.offset);
-                Subject { entity: entity.clone(), excuse: self.excuse, ..record }
-            }));
-        }
-        violation
+        let entity = self.group.map(|group| Entity::Group(group.as_str().into()));
+        let excuse = kind.owed.map(|(excuse, _)| excuse);
+        let subject = |(id, offset)| Subject { entity: entity.clone(), excuse, ..Subject::between(id, offset, offset) };
+        let subjects = self.owed.into_iter().map(subject).collect();
+        Violation { subjects, ..Violation::new(property, Some(self.first_partition), self.first_acknowledged, detail) }
     }
 }
 
@@ -179,6 +283,13 @@ fn is_deleted_with_topic(analysis: &Analysis, ack: &Ack) -> bool {
 }
 
 impl Reading<'_> {
+    /// Why the reader has polled the record at this offset again.
+    fn repeated(&self, offset: i64) -> &'static str {
+        let last_jump = self.jumps.iter().rfind(|(position, ..)| *position <= offset);
+        let is_reset = last_jump.is_some_and(|(.., is_reset)| *is_reset);
+        if is_reset { "its position was reset" } else { "it resumed from an earlier offset" }
+    }
+
     /// The excuse that a strict run needs for a record that was missed for this cause. `None` if the reader was not owed it.
     fn excuse_needed(&self, analysis: &Analysis, ack: &Ack, cause: &str) -> Option<Excuse> {
         let excuse = match cause {
@@ -204,7 +315,7 @@ impl Reading<'_> {
         let next = self.polls.get(self.polls.partition_point(|poll| poll.0 < offset)).map(|poll| poll.0);
         let jump = self.jumps.iter().find(|jump| offset < jump.0 && next.is_none_or(|next| jump.0 <= next));
         // Without the final reads, only another record at its offset shows that an unread record is gone.
-        let is_gone = !analysis.is_read(ack) && (promises.final_polls || next == Some(offset));
+        let is_gone = !ack.is_read && (promises.final_polls || next == Some(offset));
         match jump {
             _ if self.is_committed && analysis.may_be_left_out(partition, offset, ack.value) => {
                 "their transactions did not commit"
@@ -215,9 +326,7 @@ impl Reading<'_> {
             }
             Some(jump) if analysis.log_start_by(partition, jump.1) > Some(offset) => DELETED,
             // A library's first position is known only from its first record.
-            Some(&(_, at, false)) if analysis.is_compacted(partition, offset, at) && !analysis.is_read(ack) => {
-                COMPACTED
-            }
+            Some(&(_, at, false)) if analysis.is_compacted(partition, offset, at) && !ack.is_read => COMPACTED,
             Some(jump) => {
                 if jump.2 {
                     RESET

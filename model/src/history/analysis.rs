@@ -1,72 +1,22 @@
 //! The sorted lists that all validations share: the sends of each value, the values known at each offset, the polls.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
-use tribunal_common::TransactionOutcome;
-use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
-use tribunal_protocol::Uuid;
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
-use super::by_id::ById;
 use super::compacted::Compacted;
-use super::{Evidence, History, Op, OpKind, PartitionRef, ValueRef};
+use super::records::{Ack, FinalRead, Read, Records, Sends, Uncommitted};
+use super::value_set::ValueSet;
+use super::{Evidence, Excerpt, PartitionRef, Promises, ValueRef};
 use crate::truth::{Leadership, Lost};
 use crate::{Case, CauseStep, Excuses, Names, Property, Truth, Violation};
 
-/// An acknowledged send.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Ack {
-    pub(super) partition: PartitionRef,
-    pub(super) offset: i64,
-    pub(super) value: ValueRef,
-    pub(super) at: Time,
-    pub(super) producer: NodeId,
-    /// The number of the record at its producer, and the producer's incarnation.
-    pub(super) id: u64,
-    pub(super) incarnation: u32,
-    /// Time of the send.
-    pub(super) sent: Time,
-    /// The index of its transaction, if it has one.
-    pub(super) transaction: Option<usize>,
-}
+/// Every offset of a partition.
+pub(super) const ALL_OFFSETS: Range<i64> = i64::MIN..i64::MAX;
 
-/// The first poll of a value at an offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Read {
-    pub(super) partition: PartitionRef,
-    pub(super) offset: i64,
-    pub(super) value: ValueRef,
-    pub(super) at: Time,
-    pub(super) consumer: NodeId,
-}
-
-/// All sends of one value.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Sends {
-    pub(super) count: u32,
-    pub(super) producer: NodeId,
-    /// Time of the first send.
-    pub(super) first: Time,
-    /// Time of the first send that definitely failed, if any. A value that was sent only once must then never be
-    /// polled.
-    pub(super) failed: Option<Time>,
-    /// Whether a send of it had a transaction that is not known to be committed.
-    pub(super) uncommitted: bool,
-    /// Whether the transaction of a send of it is aborted.
-    pub(super) aborted: bool,
-}
-
-/// An acknowledged send whose transaction is not known to be committed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Uncommitted {
-    pub(super) partition: PartitionRef,
-    pub(super) offset: i64,
-    /// Whether the transaction is aborted. Otherwise its outcome is unknown.
-    pub(super) aborted: bool,
-}
-
+/// What is known of the records of one excerpt.
 pub(super) struct Analysis<'a> {
-    pub(super) history: &'a History,
+    pub(super) history: &'a Excerpt<'a>,
     pub(super) names: &'a Names,
     pub(super) truth: Option<&'a Truth>,
     pub(super) events: Option<&'a Truth>,
@@ -81,8 +31,10 @@ pub(super) struct Analysis<'a> {
     pub(super) without_offset: Vec<Ack>,
     /// The first poll of each (partition, offset, value), in that order.
     pub(super) reads: Vec<Read>,
-    /// (partition, value) of `reads`, sorted.
-    read_values: Vec<(PartitionRef, ValueRef)>,
+    /// What the auditor has polled, sorted by partition and offset.
+    pub(super) final_reads: Vec<FinalRead>,
+    /// The values of `final_reads`. `None` if the run has no auditor.
+    pub(super) audited: Option<ValueSet<'a>>,
     /// Each (partition, offset, value) that an acknowledgement or a poll reported: sorted, without repetition.
     pub(super) known: Vec<(PartitionRef, i64, ValueRef)>,
     /// The same by value: sorted by partition, value, offset.
@@ -90,6 +42,8 @@ pub(super) struct Analysis<'a> {
     /// For each partition, the highest offset at which a polled value was first seen.
     bounds: Vec<i64>,
     log_starts: Vec<i64>,
+    /// The ground truth of each partition, where there is one.
+    truths: Vec<Option<&'a crate::truth::Partition>>,
     compacted: Compacted,
     /// Whether a producer has begun a transaction.
     pub(super) has_transactions: bool,
@@ -101,123 +55,78 @@ pub(super) struct Analysis<'a> {
 
 impl<'a> Analysis<'a> {
     pub(super) fn new(
-        history: &'a History,
+        history: &'a Excerpt<'a>,
         names: &'a Names,
         Evidence { truth, events, excuses }: Evidence<'a>,
-        compacted: &BTreeMap<Uuid, Span>,
+        promises: &Promises,
     ) -> Analysis<'a> {
-        let mut sent: ById<(ValueRef, Option<usize>, Time)> = ById::new();
-        // The outcome of each transaction, and the open one of each producer.
-        let (mut outcomes, mut open): (Vec<Option<TransactionOutcome>>, SortedMap<NodeId, usize>) = Default::default();
-        // A producer that starts again uses its ids again, so `sent` does not keep every send.
-        let (mut sent_in_transaction, mut in_transaction) = (Vec::new(), Vec::new());
-        let mut lives: SortedMap<NodeId, (u64, u32)> = SortedMap::new();
-        let mut sends: Vec<Option<Sends>> = vec![None; history.values().len() + 1];
-        let (mut acks, mut reads) = (Runs::default(), Runs::default());
-        let mut without_offset = Vec::new();
-        for Op { at, node, kind } in history.ops().iter().copied() {
-            match kind {
-                OpKind::Send { id, value, .. } => {
-                    let transaction = open.get(&node).copied();
-                    sent.insert(node, id, (value, transaction, at));
-                    sent_in_transaction.extend(transaction.map(|transaction| (value, transaction)));
-                    let (last, incarnation) = lives.entry(node).or_insert((id, 0));
-                    *incarnation += u32::from(id < *last);
-                    *last = id;
-                    let none =
-                        Sends { count: 0, producer: node, first: at, failed: None, uncommitted: false, aborted: false };
-                    sends[history.values().place(value)].get_or_insert(none).count += 1;
-                }
-                OpKind::Acknowledged { id, partition, offset }
-                    if offset >= 0 || history.waiting_producers.contains(&node) =>
-                {
-                    let Some(&(value, transaction, sent)) = sent.get(node, id) else { continue };
-                    let incarnation = lives.get(&node).map_or(0, |(_, incarnation)| *incarnation);
-                    let ack = Ack { partition, offset, value, at, producer: node, id, incarnation, sent, transaction };
-                    match transaction {
-                        _ if offset < 0 => without_offset.push(ack),
-                        None => acks.push(partition, node, ack),
-                        Some(transaction) => in_transaction.push((transaction, ack)),
-                    }
-                }
-                OpKind::Failed { id, definite: true, .. } => {
-                    let value = sent.get(node, id).map(|(value, ..)| history.values().place(*value));
-                    if let Some(sends) = value.and_then(|place| sends[place].as_mut()) {
-                        sends.failed.get_or_insert(at);
-                    }
-                }
-                OpKind::Polled { partition, offset, value, .. } => {
-                    reads.push(partition, node, Read { partition, offset, value, at, consumer: node });
-                }
-                OpKind::TransactionBegun { .. } => {
-                    open.insert(node, outcomes.len());
-                    outcomes.push(None);
-                }
-                OpKind::TransactionEnded { outcome, .. } => {
-                    if let Some(transaction) = open.remove(&node) {
-                        outcomes[transaction] = Some(outcome);
-                    }
-                }
-                _ => {}
-            }
-        }
-        let is_committed = |transaction: usize| outcomes[transaction] == Some(TransactionOutcome::Committed);
-        for (value, transaction) in sent_in_transaction {
-            if let Some(sends) = &mut sends[history.values().place(value)] {
-                sends.uncommitted |= !is_committed(transaction);
-                sends.aborted |= outcomes[transaction] == Some(TransactionOutcome::Aborted);
-            }
-        }
-        without_offset.retain(|ack| ack.transaction.is_none_or(is_committed));
-        let mut uncommitted = Vec::new();
-        for (transaction, ack) in in_transaction {
-            if is_committed(transaction) {
-                acks.push(ack.partition, ack.producer, ack);
-            } else {
-                let aborted = outcomes[transaction] == Some(TransactionOutcome::Aborted);
-                uncommitted.push(Uncommitted { partition: ack.partition, offset: ack.offset, aborted });
-            }
-        }
-        uncommitted.sort_unstable();
-        // The lists are almost in order already, and a stable sort is fast on such input.
-        let (acks, mut reads) = (acks.sorted(), reads.sorted());
-        reads.dedup_by_key(|read| (read.partition, read.offset, read.value));
-        let mut known: Vec<_> = acks.iter().map(|ack| (ack.partition, ack.offset, ack.value)).collect();
-        known.extend(reads.iter().map(|read| (read.partition, read.offset, read.value)));
-        known.stable_sort();
-        known.dedup();
-        let mut places: Vec<_> = known.iter().map(|(partition, offset, value)| (*partition, *value, *offset)).collect();
-        places.stable_sort();
-        let mut read_values: Vec<_> = reads.iter().map(|read| (read.partition, read.value)).collect();
-        read_values.stable_sort();
-        read_values.dedup();
-        let bounds = bounds(history.partitions.len(), &places, &read_values);
-        let log_start =
-            |id| truth.map_or(history.log_starts.get(&id).copied().unwrap_or(0), |truth| truth.deleted_below(id));
-        let log_starts = history.partitions.iter().map(|id| log_start(*id)).collect();
-        let compacted = Compacted::new(history, names, compacted, &uncommitted);
-        let end = history.ops().last().map_or(Time(0), |op| op.at);
-        Analysis {
+        let records = Records::of(history, promises.auditor);
+        let known = known(&records);
+        let mut places = Vec::from_iter(known.iter().map(|(partition, offset, value)| (*partition, *value, *offset)));
+        places.sort();
+        let read_values = ValueSet::of(history.values(), records.reads.iter().map(|read| (read.partition, read.value)));
+        let final_values = records.final_reads.iter().map(|read| (read.partition, read.value));
+        let log_start = |id| match truth {
+            Some(truth) => truth.deleted_below(id),
+            None => history.whole.log_starts.get(&id).copied().unwrap_or(0),
+        };
+        let mut analysis = Analysis {
             history,
             names,
             truth,
             events,
             excuses,
             lost_offsets: SortedMap::new(),
-            sends,
-            acks,
-            without_offset,
-            reads,
-            read_values,
+            audited: promises.auditor.map(|_| ValueSet::of(history.values(), final_values)),
+            bounds: bounds(history.partitions.len(), &places, &read_values),
+            log_starts: history.partitions.iter().map(|id| log_start(*id)).collect(),
+            truths: history.partitions.iter().map(|id| truth?.partition(*id)).collect(),
+            compacted: Compacted::new(history, names, &promises.compacted, &records.uncommitted),
+            sends: records.sends,
+            acks: records.acks,
+            without_offset: records.without_offset,
+            reads: records.reads,
+            final_reads: records.final_reads,
             known,
             places,
-            bounds,
-            log_starts,
-            compacted,
-            has_transactions: !outcomes.is_empty(),
-            uncommitted,
-            end,
+            has_transactions: records.has_transactions,
+            uncommitted: records.uncommitted,
+            end: history.end,
+        };
+        analysis.mark_read(&read_values);
+        analysis
+    }
+
+    /// Sets `is_read` in every acknowledgement. A value that identifies its record may have been polled at any offset.
+    fn mark_read(&mut self, read_values: &ValueSet<'_>) {
+        let mut lists = [std::mem::take(&mut self.acks), std::mem::take(&mut self.without_offset)];
+        for ack in lists.iter_mut().flatten() {
+            ack.is_read = if self.identifies(ack.value) {
+                read_values.contains(ack.partition, ack.value)
+            } else {
+                self.read_of(ack.partition, ack.offset, ack.value).is_some()
+            };
         }
+        [self.acks, self.without_offset] = lists;
+    }
+
+    /// The first poll of a value at an offset.
+    pub(super) fn read_of(&self, partition: PartitionRef, offset: i64, value: ValueRef) -> Option<&Read> {
+        let key = (partition, offset, value);
+        let index = self.reads.binary_search_by_key(&key, |read| (read.partition, read.offset, read.value)).ok()?;
+        Some(&self.reads[index])
+    }
+
+    /// The acknowledgements at these offsets of a partition.
+    pub(super) fn acks_in(&self, partition: PartitionRef, offsets: Range<i64>) -> &[Ack] {
+        let place = |offset| self.acks.partition_point(|ack| (ack.partition, ack.offset) < (partition, offset));
+        &self.acks[place(offsets.start)..place(offsets.end.max(offsets.start))]
+    }
+
+    /// The first polls at these offsets of a partition.
+    pub(super) fn reads_in(&self, partition: PartitionRef, offsets: Range<i64>) -> &[Read] {
+        let place = |offset| self.reads.partition_point(|read| (read.partition, read.offset) < (partition, offset));
+        &self.reads[place(offsets.start)..place(offsets.end.max(offsets.start))]
     }
 
     /// What is known of a record whose transaction may not be committed. `None` for committed ones.
@@ -256,37 +165,14 @@ impl<'a> Analysis<'a> {
         value != ValueRef::NULL && self.sends(value).is_none_or(|sends| sends.count == 1)
     }
 
-    /// The (partition, value) pairs that one consumer polled, sorted.
-    pub(super) fn polled_by(&self, consumer: NodeId) -> Vec<(PartitionRef, ValueRef)> {
-        let polls = self.history.ops().iter().filter(|op| op.node == consumer);
-        let mut polled: Vec<_> = polls
-            .filter_map(|op| match op.kind {
-                OpKind::Polled { partition, value, .. } => Some((partition, value)),
-                _ => None,
-            })
-            .collect();
-        polled.stable_sort();
-        polled.dedup();
-        polled
-    }
-
-    /// Whether any consumer polled the acknowledged record.
-    pub(super) fn is_read(&self, ack: &Ack) -> bool {
-        if self.identifies(ack.value) {
-            return self.read_values.binary_search(&(ack.partition, ack.value)).is_ok();
-        }
-        let key = (ack.partition, ack.offset, ack.value);
-        self.reads.binary_search_by_key(&key, |read| (read.partition, read.offset, read.value)).is_ok()
-    }
-
     /// The highest offset of a partition that is known to have been read; -1 if none was.
     pub(super) fn bound(&self, partition: PartitionRef) -> i64 {
-        self.bounds[partition.0 as usize]
+        self.bounds[partition.index()]
     }
 
     /// Whether `offset` is below the log start: retention or an administrator has deleted it.
     pub(super) fn is_below_start(&self, partition: PartitionRef, offset: i64) -> bool {
-        offset < self.log_starts[partition.0 as usize]
+        offset < self.log_starts[partition.index()]
     }
 
     /// Whether retention or compaction may have deleted `offset` by the end.
@@ -305,7 +191,12 @@ impl<'a> Analysis<'a> {
             later.any(|(.., start)| ack.offset < *start)
         };
         self.is_below_start(ack.partition, ack.offset)
-            && self.history.moved_starts.get(&self.history.partition(ack.partition)).is_none_or(is_after_send)
+            && self.history.whole.moved_starts.get(&self.history.partition(ack.partition)).is_none_or(is_after_send)
+    }
+
+    /// Whether a partition of the excerpt belongs to a compacted topic.
+    pub(super) fn has_compacted_partition(&self) -> bool {
+        !self.compacted.is_empty()
     }
 
     /// Whether compaction may have removed `offset` by `at`.
@@ -316,18 +207,15 @@ impl<'a> Analysis<'a> {
     /// Whether compaction may have removed a record that no client knows of: one that took the place of a lost record at
     /// `offset`. The loss itself is a `lost-write`.
     pub(super) fn is_unknown_and_compacted(&self, partition: PartitionRef, offset: i64, at: Time) -> bool {
-        if !self.compacted.covers(partition)
-            || self.reads.binary_search_by_key(&(partition, offset), |read| (read.partition, read.offset)).is_ok()
-        {
+        if !self.compacted.covers(partition) || !self.reads_in(partition, offset..offset + 1).is_empty() {
             return false;
         }
-        let from = self.acks.partition_point(|ack| (ack.partition, ack.offset) < (partition, offset));
-        let here = self.acks[from..].iter().take_while(|ack| (ack.partition, ack.offset) == (partition, offset));
-        here.map(|ack| ack.at).max().is_some_and(|last| self.was_replaced(partition, offset, last, at))
+        let last = self.acks_in(partition, offset..offset + 1).iter().map(|ack| ack.at).max();
+        last.is_some_and(|last| self.was_replaced(partition, offset, last, at))
     }
 
     fn truth_of(&self, partition: PartitionRef) -> Option<&crate::truth::Partition> {
-        self.truth?.partition(self.history.partition(partition))
+        self.truths[partition.index()]
     }
 
     /// The highest log start of any replica by `at`. None without ground truth.
@@ -351,8 +239,8 @@ impl<'a> Analysis<'a> {
     #[inline]
     pub(super) fn was_taken_again(&self, partition: PartitionRef, offset: i64) -> bool {
         self.truth_of(partition).is_some_and(|truth| truth.taken_again.contains(&offset))
-            || !self.history.taken_again.is_empty()
-                && self.history.taken_again.contains(&(self.history.partition(partition), offset))
+            || !self.history.whole.taken_again.is_empty()
+                && self.history.whole.taken_again.contains(&(self.history.partition(partition), offset))
     }
 
     /// The step by which a leader's high watermark first passed `offset`. None without ground truth.
@@ -382,11 +270,7 @@ impl<'a> Analysis<'a> {
         let mut all = self.truth_of(ack.partition).into_iter().flat_map(|truth| &truth.leaderships);
         // In real time a broker's report of its election can come a few milliseconds after its first acknowledgement.
         let is_of_earlier_leader = |one: &Leadership| {
-            let first =
-                self.acks.partition_point(|other| (other.partition, other.offset) < (ack.partition, ack.offset));
-            let mut here = self.acks[first..]
-                .iter()
-                .take_while(|other| (other.partition, other.offset) == (ack.partition, ack.offset));
+            let mut here = self.acks_in(ack.partition, ack.offset..ack.offset + 1).iter();
             let end =
                 self.truth_of(ack.partition).and_then(|truth| truth.replica(one.node)).map_or(0, |own| own.log.end());
             one.at.since(ack.at) > Span::from_millis(100) || end <= ack.offset || here.any(|other| other.at > ack.at)
@@ -460,42 +344,23 @@ impl<'a> Analysis<'a> {
     }
 }
 
-/// Lists that grow almost in order, one for each client and partition.
-struct Runs<T>(SortedMap<(PartitionRef, NodeId), Vec<T>>);
-
-impl<T> Default for Runs<T> {
-    fn default() -> Runs<T> {
-        Runs(SortedMap::new())
-    }
+/// Each partition, offset and value that an acknowledgement or a poll has reported: sorted, without repetition.
+fn known(records: &Records) -> Vec<(PartitionRef, i64, ValueRef)> {
+    let acknowledged = records.acks.iter().map(|ack| (ack.partition, ack.offset, ack.value));
+    let polled = records.reads.iter().map(|read| (read.partition, read.offset, read.value));
+    let mut known = Vec::from_iter(acknowledged.chain(polled));
+    known.sort();
+    known.dedup();
+    known
 }
 
-impl<T: Ord> Runs<T> {
-    fn push(&mut self, partition: PartitionRef, client: NodeId, item: T) {
-        self.0.entry((partition, client)).or_default().push(item);
-    }
-
-    /// All of them as one list, in order.
-    fn sorted(self) -> Vec<T> {
-        let mut all = Vec::with_capacity(self.0.values().map(Vec::len).sum());
-        self.0.into_values().for_each(|run| all.extend(run));
-        all.stable_sort();
-        all
-    }
-}
-
-/// For each partition, the highest of the first offsets of its polled values. `places` and `read_values` are sorted.
-fn bounds(
-    partitions: usize,
-    places: &[(PartitionRef, ValueRef, i64)],
-    read_values: &[(PartitionRef, ValueRef)],
-) -> Vec<i64> {
+/// For each partition, the highest of the first offsets of its polled values. `places` is sorted.
+fn bounds(partitions: usize, places: &[(PartitionRef, ValueRef, i64)], read_values: &ValueSet<'_>) -> Vec<i64> {
     let mut bounds = vec![-1; partitions];
-    let mut read = read_values.iter().copied().peekable();
     for same in places.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
         let (partition, value, offset) = same[0];
-        while read.next_if(|read| *read < (partition, value)).is_some() {}
-        if read.peek() == Some(&(partition, value)) {
-            let bound = &mut bounds[partition.0 as usize];
+        if read_values.contains(partition, value) {
+            let bound = &mut bounds[partition.index()];
             *bound = offset.max(*bound);
         }
     }

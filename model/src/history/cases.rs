@@ -1,6 +1,6 @@
 //! The cases of one property. Each partition gets one violation: it tells the first case in full and counts the others.
 
-use tribunal_contract::NodeId;
+use tribunal_contract::{IndexedMap, NodeId};
 
 use super::PartitionRef;
 use super::analysis::Analysis;
@@ -8,8 +8,10 @@ use crate::{Excuse, Property, RunEvent, Subject, Violation};
 
 #[derive(Default)]
 pub(super) struct Cases {
-    /// Each violation, with the number of its cases and whether they are about the records of workloads beside a program.
-    violations: Vec<(Violation, usize, bool)>,
+    /// Each violation, with the number of its cases.
+    violations: Vec<(Violation, usize)>,
+    /// The index of each violation: by property, partition, and whether it is about the records of workloads beside a program.
+    indices: IndexedMap<(Property, PartitionRef, bool), usize>,
 }
 
 impl Cases {
@@ -18,14 +20,8 @@ impl Cases {
     }
 
     /// Adds a case. `tell` is called only for the first case of a property and partition, and makes its violation.
-    pub(super) fn add(
-        &mut self,
-        analysis: &Analysis,
-        property: Property,
-        partition: PartitionRef,
-        tell: impl FnOnce() -> Violation,
-    ) {
-        self.count(analysis, (property, partition, false), tell);
+    pub(super) fn add(&mut self, property: Property, partition: PartitionRef, tell: impl FnOnce() -> Violation) {
+        self.count((property, partition, false), tell);
     }
 
     /// Adds a case that is about the records from one offset to another.
@@ -38,7 +34,7 @@ impl Cases {
         tell: impl FnOnce() -> Violation,
     ) {
         let subject = Subject::between(analysis.history.partition(partition), one, other);
-        self.count(analysis, (property, partition, false), tell).subjects.push(subject);
+        self.count((property, partition, false), tell).subjects.push(subject);
     }
 
     /// Adds a case that is about one missing record, with the excuse that covers it if the scenario names that.
@@ -51,7 +47,7 @@ impl Cases {
         tell: impl FnOnce() -> Violation,
     ) {
         let subject = Subject { excuse, ..Subject::between(analysis.history.partition(partition), offset, offset) };
-        self.count(analysis, (property, partition, false), tell).subjects.push(subject);
+        self.count((property, partition, false), tell).subjects.push(subject);
     }
 
     /// Adds a case that is about the records of one producer. Beside a program, those of workloads get a violation of their own that names a
@@ -66,21 +62,14 @@ impl Cases {
     ) {
         let is_of_workload =
             analysis.events.is_some_and(|known| known.events.contains_key(&RunEvent::WorkloadProducer(producer)));
-        let violation = self.count(analysis, (property, partition, is_of_workload), tell);
+        let violation = self.count((property, partition, is_of_workload), tell);
         violation.node = violation.node.or(is_of_workload.then_some(producer));
         violation.subjects.push(Subject::between(analysis.history.partition(partition), one, other));
     }
 
-    fn count(
-        &mut self,
-        analysis: &Analysis,
-        (property, partition, is_of_workload): (Property, PartitionRef, bool),
-        tell: impl FnOnce() -> Violation,
-    ) -> &mut Violation {
-        let key = (property, Some(analysis.history.partition(partition)), is_of_workload);
-        let known = self.violations.iter().position(|(one, _, own)| (one.property, one.partition, *own) == key);
-        let place = known.unwrap_or_else(|| {
-            self.violations.push((tell(), 0, is_of_workload));
+    fn count(&mut self, key: (Property, PartitionRef, bool), tell: impl FnOnce() -> Violation) -> &mut Violation {
+        let place = *self.indices.entry(key).or_insert_with(|| {
+            self.violations.push((tell(), 0));
             self.violations.len() - 1
         });
         self.violations[place].1 += 1;
@@ -88,7 +77,7 @@ impl Cases {
     }
 
     pub(super) fn into(self, violations: &mut Vec<Violation>) {
-        violations.extend(self.violations.into_iter().map(|(mut violation, count, _)| {
+        violations.extend(self.violations.into_iter().map(|(mut violation, count)| {
             // No excuse covers a case without a subject.
             violation.subjects.resize(count, Subject::default());
             if count > 1 {

@@ -7,12 +7,14 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
-use super::analysis::Uncommitted;
-use super::{History, Op, OpKind, PartitionRef, ValueRef};
+use super::by_id::ById;
+use super::records::Uncommitted;
+use super::{Excerpt, Op, OpKind, PartitionRef, ValueRef};
 use crate::Names;
+use crate::lookup::Lookup;
 
 /// A record that a client knows of.
 #[derive(Clone, Copy, Debug)]
@@ -39,17 +41,17 @@ pub(super) struct Compacted {
     /// The keys of the records at each offset. There are several where one record was lost and another took its place.
     keys: SortedSet<(PartitionRef, i64, ValueRef)>,
     /// The earliest time at which a tombstone may have been in the log.
-    tombstones: SortedMap<(PartitionRef, i64), Time>,
+    tombstones: Lookup<(PartitionRef, i64), Time>,
     /// The known records of each key, by offset.
-    of_key: SortedMap<(PartitionRef, ValueRef), Vec<Known>>,
+    of_key: Lookup<(PartitionRef, ValueRef), Vec<Known>>,
     /// The tombstones of each key of which no client knows whether they are in the log.
-    unknown: SortedMap<(PartitionRef, ValueRef), Vec<Unknown>>,
+    unknown: Lookup<(PartitionRef, ValueRef), Vec<Unknown>>,
 }
 
 impl Compacted {
     /// `topics` are the compacted topics, with the time that their tombstones live at least. `uncommitted` is sorted.
     pub(super) fn new(
-        history: &History,
+        history: &Excerpt<'_>,
         names: &Names,
         topics: &BTreeMap<Uuid, Span>,
         uncommitted: &[Uncommitted],
@@ -69,16 +71,16 @@ impl Compacted {
 
     /// For each partition of the history, the compacted one that a record sent to it may reach. A client sends a record
     /// again after its topic was deleted and created again, and then it reaches the new topic of the same name.
-    fn reached(&self, history: &History, names: &Names) -> Vec<Option<PartitionRef>> {
+    fn reached(&self, history: &Excerpt<'_>, names: &Names) -> Vec<Option<PartitionRef>> {
         let called = |partition: &PartitionRef| (names.of_partition(history.partition(*partition)), *partition);
         let compacted: SortedMap<String, PartitionRef> = self.retention.keys().map(called).collect();
         history.partitions.iter().map(|id| compacted.get(&names.of_partition(*id)).copied()).collect()
     }
 
     /// `reached` has, for each partition of the history, the compacted one that a record sent to it may reach.
-    fn read(&mut self, history: &History, reached: &[Option<PartitionRef>], uncommitted: &[Uncommitted]) {
-        let mut sends: SortedMap<(NodeId, u64), Sent> = SortedMap::new();
-        let mut first: SortedMap<(PartitionRef, ValueRef, ValueRef), Time> = SortedMap::new();
+    fn read(&mut self, history: &Excerpt<'_>, reached: &[Option<PartitionRef>], uncommitted: &[Uncommitted]) {
+        let mut sends: ById<Sent> = ById::default();
+        let mut first: Lookup<(PartitionRef, ValueRef, ValueRef), Time> = Lookup::default();
         let mut known: SortedMap<(PartitionRef, i64, ValueRef), Time> = SortedMap::new();
         let mut read: SortedMap<(PartitionRef, i64, ValueRef), Time> = SortedMap::new();
         for Op { at, node, kind } in history.ops().iter().copied() {
@@ -86,7 +88,7 @@ impl Compacted {
                 OpKind::Send { id, partition, key, value } => {
                     // A producer that starts again numbers its records from 0 again.
                     self.miss(sends.remove(&(node, id)));
-                    if let Some(partition) = reached[partition.0 as usize] {
+                    if let Some(partition) = reached[partition.index()] {
                         sends.insert((node, id), (partition, key, value, at));
                         first.entry((partition, key, value)).or_insert(at);
                     }
@@ -133,6 +135,11 @@ impl Compacted {
                 self.unknown.entry((partition, key)).or_default().push(Unknown { sent });
             }
         }
+    }
+
+    /// Whether no partition belongs to a compacted topic.
+    pub(super) fn is_empty(&self) -> bool {
+        self.retention.is_empty()
     }
 
     /// Whether the partition belongs to a compacted topic.

@@ -18,7 +18,7 @@ pub(super) fn check(
     for ack in &analysis.acks {
         let id = analysis.history.partition(ack.partition);
         let Some((at, node, start)) = analysis.deletion_of(ack.partition, ack.offset) else { continue };
-        let Some(Kept { age: Some(age), bytes, .. }) = analysis.history.kept_at(promises, id.topic, at) else {
+        let Some(Kept { age: Some(age), bytes, .. }) = analysis.history.whole.kept_at(promises, id.topic, at) else {
             continue;
         };
         if bytes.is_some() && !promises.by_age.contains(&(id, at)) {

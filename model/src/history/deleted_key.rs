@@ -10,7 +10,10 @@ use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
 use crate::{CauseStep, Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
-    let Some(auditor) = promises.auditor.filter(|_| !promises.compacted.is_empty()) else { return };
+    let Some(auditor) = promises.auditor else { return };
+    if !analysis.has_compacted_partition() || analysis.sends(ValueRef::NULL).is_none() {
+        return;
+    }
     let (mut sent, mut deletions, mut last_read) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
     let mut read_at: SortedMap<(PartitionRef, i64), Time> = SortedMap::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {

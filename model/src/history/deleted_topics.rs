@@ -5,6 +5,8 @@
 
 use tribunal_common::TopicIdPartition;
 
+use super::judge::Judge;
+use super::parts::Parts;
 use super::{Evidence, History, Promises};
 use crate::excuses::history::DECIDED_EARLY;
 use crate::{Names, RunEvent, Violation};
@@ -12,7 +14,7 @@ use crate::{Names, RunEvent, Violation};
 impl History {
     /// Adds those anomalies to the `violations` of the whole history, which then date from the deletion at the earliest.
     pub(crate) fn judge_deleted_topics(
-        &mut self,
+        &self,
         promises: &Promises,
         names: &Names,
         evidence: Evidence<'_>,
@@ -36,9 +38,8 @@ impl History {
                 early.kept.insert(topic, *kept);
                 early.compacted.extend(promises.compacted.get(id).map(|lives| (topic, *lives)));
             }
-            let later = self.ops.split_off(self.ops.partition_point(|op| op.at < asked));
-            let found = self.judge_and_count(&early, names, evidence, None).violations;
-            self.ops.extend(later);
+            let parts = Parts::of(self, &early, names).with_topic(topic);
+            let found = Judge::new(&early, names, evidence).until(asked).judge(&parts).violations;
             violations.extend(found.into_iter().filter(|one| is_own(one) && one.at < asked));
         }
     }

@@ -41,7 +41,11 @@ pub(super) fn check(
             continue;
         }
         let (first, again) = (left[0], left[left.len() - 1]);
-        let acks = analysis.acks.iter().filter(|ack| ack.partition == partition && ack.value == value);
+        let offsets = same.iter().map(|(.., offset)| *offset);
+        let acks = offsets
+            .clone()
+            .flat_map(|offset| analysis.acks_in(partition, offset..offset + 1))
+            .filter(|ack| ack.value == value);
         let times = acks.filter_map(|ack| Some((ack.sent, *known.get(&source(ack))?)));
         let append = Append {
             offset: again,
@@ -54,8 +58,8 @@ pub(super) fn check(
             continue;
         }
         cases.add_of_producer(analysis, Property::Duplicate, (partition, sends.producer), [first, again], || {
-            let at = analysis.reads.iter().filter(|read| read.partition == partition && read.value == value);
-            let at = at.map(|read| read.at).max().unwrap_or_default();
+            let reads = offsets.filter_map(|offset| analysis.read_of(partition, offset, value));
+            let at = reads.map(|read| read.at).max().unwrap_or_default();
             let (called, shown) = (analysis.called(partition), analysis.shown(value));
             let detail = format!("{called} holds {shown} of an idempotent producer at offsets {first} and {again}");
             let cause = [first, again].into_iter().filter_map(|offset| analysis.commit_of(partition, offset)).collect();

@@ -2,11 +2,12 @@
 //!
 //! The evidence is the acknowledgements and polls of all clients together.
 
-use tribunal_contract::{SortedMap, Time};
+use tribunal_contract::Time;
 
 use super::analysis::Analysis;
 use super::cases::Cases;
 use super::{OpKind, Promises};
+use crate::lookup::Lookup;
 use crate::{Excused, Property, Violation};
 
 pub(super) fn check(
@@ -32,7 +33,7 @@ pub(super) fn check(
             });
         }
     }
-    if !promises.compacted.is_empty() {
+    if analysis.has_compacted_partition() {
         timestamps(analysis, promises, &mut cases, excused);
     }
     cases.into(violations);
@@ -40,7 +41,7 @@ pub(super) fn check(
 
 /// Only the cleaner writes a record anew. After a loss the same value may be appended at the same offset again, at a later time.
 fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases, excused: &mut Vec<Excused>) {
-    let mut first = SortedMap::new();
+    let mut first = Lookup::default();
     for op in analysis.history.ops() {
         let OpKind::Polled { partition, offset, timestamp, value, .. } = op.kind else { continue };
         if !promises.compacted.contains_key(&analysis.history.partition(partition).topic) {
@@ -53,7 +54,7 @@ fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases, excus
         if let Some(one) = analysis.excuse_reused(Property::InconsistentOffsets, partition, offset) {
             excused.push(one);
         } else {
-            cases.add(analysis, Property::InconsistentOffsets, partition, || {
+            cases.add(Property::InconsistentOffsets, partition, || {
                 let called = analysis.called(partition);
                 let detail = format!("{called} offset {offset} has the timestamp {before} and later {timestamp}");
                 analysis.violation(Property::InconsistentOffsets, partition, op.at, detail)
@@ -64,7 +65,7 @@ fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases, excus
 
 /// Time of the last acknowledgement or first poll that told of this offset.
 fn told_at(analysis: &Analysis, partition: super::PartitionRef, offset: i64) -> Time {
-    let acks = analysis.acks.iter().filter(|ack| (ack.partition, ack.offset) == (partition, offset)).map(|ack| ack.at);
-    let reads = analysis.reads.iter().filter(|r| (r.partition, r.offset) == (partition, offset)).map(|read| read.at);
+    let acks = analysis.acks_in(partition, offset..offset + 1).iter().map(|ack| ack.at);
+    let reads = analysis.reads_in(partition, offset..offset + 1).iter().map(|read| read.at);
     acks.chain(reads).max().unwrap_or_default()
 }

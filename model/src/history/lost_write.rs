@@ -7,9 +7,10 @@
 //! partition from beginning to end last. An acknowledged value that it does not see is lost, even if it was polled
 //! before.
 
-use super::analysis::{Ack, Analysis};
+use super::analysis::Analysis;
 use super::by_id::ById;
 use super::cases::Cases;
+use super::records::Ack;
 use super::{OpKind, PartitionRef, Promises, ValueRef};
 use crate::{CauseStep, Excuse, Excused, Names, Truth};
 use crate::{Property, Subject, Violation};
@@ -25,8 +26,7 @@ pub(super) fn check(
     excused: &mut Vec<Excused>,
 ) -> bool {
     let (mut cases, before) = (Cases::new(), violations.len() + excused.len());
-    let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
-    for ack in analysis.acks.iter().filter(|ack| is_lost(analysis, promises, audited.as_deref(), ack)) {
+    for ack in analysis.acks.iter().filter(|ack| is_lost(analysis, promises, ack)) {
         if let Some(one) = analysis.excuse_naming(Property::LostWrite, &analysis.record_of(ack)) {
             excused.push(one);
             continue;
@@ -34,15 +34,15 @@ pub(super) fn check(
         let bound = analysis.bound(ack.partition);
         cases.add_of_producer(analysis, Property::LostWrite, (ack.partition, ack.producer), [ack.offset; 2], || {
             let (absent, cause) = analysis.loss(ack);
-            let gone = absent.unwrap_or_else(|| match audited {
+            let gone = absent.unwrap_or_else(|| match promises.auditor {
                 Some(_) => "not in the log at the end".to_owned(),
                 None => format!("never polled though offset {bound} was"),
             });
             lost_write(analysis.names, analysis.history.partition(ack.partition), (ack.offset, ack.at), &gone, cause)
         });
     }
-    for ack in analysis.without_offset.iter().filter(|ack| is_lost(analysis, promises, audited.as_deref(), ack)) {
-        cases.add(analysis, Property::LostWrite, ack.partition, || {
+    for ack in analysis.without_offset.iter().filter(|ack| is_lost(analysis, promises, ack)) {
+        cases.add(Property::LostWrite, ack.partition, || {
             let (called, shown, at) =
                 (analysis.called(ack.partition), analysis.shown(ack.value), analysis.names.seconds(ack.at));
             let detail = format!(
@@ -52,8 +52,8 @@ pub(super) fn check(
         });
     }
     cases.into(violations);
-    if let Some(audited) = audited.as_deref().filter(|_| analysis.is_strict()) {
-        check_sends_without_acks(analysis, promises, audited, violations);
+    if analysis.is_strict() {
+        check_sends_without_acks(analysis, promises, violations);
     }
     violations.len() + excused.len() > before
 }
@@ -68,28 +68,26 @@ pub(super) struct SentWithoutAcks {
 }
 
 impl SentWithoutAcks {
-    pub(super) fn is_lost(
-        &self,
-        analysis: &Analysis,
-        promises: &Promises,
-        audited: &[(PartitionRef, ValueRef)],
-    ) -> bool {
-        let is_missing = self.value.is_some_and(|value| audited.binary_search(&(self.partition, value)).is_err());
-        is_missing && is_whole(analysis, promises, self.partition)
+    /// Whether the auditor has not found the record, in a log from which nothing was deleted. False without an auditor.
+    pub(super) fn is_lost(&self, analysis: &Analysis, promises: &Promises) -> bool {
+        let (Some(audited), Some(value)) = (&analysis.audited, self.value) else { return false };
+        !audited.contains(self.partition, value) && is_whole(analysis, promises, self.partition)
     }
 }
 
 /// All records that producers with `acks=0` have reported as sent.
 pub(super) fn sent_without_acks(analysis: &Analysis) -> Vec<SentWithoutAcks> {
-    let (history, mut values, mut all) = (analysis.history, ById::new(), Vec::new());
-    if !history.has_sends_without_acks() {
+    let (history, mut values, mut all) = (analysis.history, ById::default(), Vec::new());
+    if !history.whole.has_sends_without_acks() {
         return all;
     }
     for op in history.ops() {
         match op.kind {
-            OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
-            OpKind::Acknowledged { id, partition, offset: ..0 } if !history.waiting_producers.contains(&op.node) => {
-                let value = values.get(op.node, id).copied();
+            OpKind::Send { id, value, .. } => _ = values.insert((op.node, id), value),
+            OpKind::Acknowledged { id, partition, offset: ..0 }
+                if !history.whole.waiting_producers.contains(&op.node) =>
+            {
+                let value = values.get(&(op.node, id)).copied();
                 all.push(SentWithoutAcks { producer: op.node, partition, value, at: op.at });
             }
             _ => {}
@@ -98,18 +96,13 @@ pub(super) fn sent_without_acks(analysis: &Analysis) -> Vec<SentWithoutAcks> {
     all
 }
 
-/// Adds a violation for each partition that lacks records which were sent with `acks=0`. `audited` is what the final reads have
-/// returned. They cover only the scenario's own topics, which are those in `promises.kept`.
-fn check_sends_without_acks(
-    analysis: &Analysis,
-    promises: &Promises,
-    audited: &[(PartitionRef, ValueRef)],
-    violations: &mut Vec<Violation>,
-) {
+/// Adds a violation for each partition that lacks records which were sent with `acks=0`. The final reads
+/// cover only the scenario's own topics, which are those in `promises.kept`.
+fn check_sends_without_acks(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut lost = BTreeMap::<PartitionRef, Vec<Time>>::new();
     for send in sent_without_acks(analysis) {
         let is_audited = promises.kept.contains_key(&analysis.history.partition(send.partition).topic);
-        if is_audited && promises.covers(send.at) && send.is_lost(analysis, promises, audited) {
+        if is_audited && promises.covers(send.at) && send.is_lost(analysis, promises) {
             lost.entry(send.partition).or_default().push(send.at);
         }
     }
@@ -124,18 +117,13 @@ fn check_sends_without_acks(
     }
 }
 
-/// `audited` is what the auditor has polled, if the run has one.
-pub(super) fn is_lost(
-    analysis: &Analysis,
-    promises: &Promises,
-    audited: Option<&[(PartitionRef, ValueRef)]>,
-    ack: &Ack,
-) -> bool {
-    let is_missing = match audited {
+/// Whether an acknowledged record is missing, although nothing has deleted it.
+pub(super) fn is_lost(analysis: &Analysis, promises: &Promises, ack: &Ack) -> bool {
+    let is_missing = match &analysis.audited {
         Some(audited) if analysis.identifies(ack.value) && promises.covers(ack.at) => {
-            audited.binary_search(&(ack.partition, ack.value)).is_err()
+            !audited.contains(ack.partition, ack.value)
         }
-        _ => (0..=analysis.bound(ack.partition)).contains(&ack.offset) && !analysis.is_read(ack),
+        _ => (0..=analysis.bound(ack.partition)).contains(&ack.offset) && !ack.is_read,
     };
     if ack.offset < 0 {
         return is_missing && is_whole(analysis, promises, ack.partition);

@@ -3,12 +3,22 @@
 //! The definitions are Jepsen's (tests/kafka.clj). Offsets give the order of versions, so no search is needed: every
 //! validation folds or scans sorted lists. Workloads make values unique in a run, so a value identifies its record. If
 //! a value was sent twice all the same, its offsets tell the records apart.
+//!
+//! A history may have a hundred million operations, so it is kept packed, and only a small part of it is unpacked at a time.
+//!
+//! | for | open |
+//! |---|---|
+//! | how operations are kept | `store.rs`, `packed.rs`, `templates.rs`, `homes.rs` |
+//! | which operations can be judged apart from the others | `parts.rs`, `seams.rs` |
+//! | the order of the validations, and the sum of their results | `judge.rs` |
+//! | what a validation is given | `excerpt.rs`, `analysis.rs`, `records.rs` |
 
 mod aborted_read;
 mod accounts;
 mod analysis;
 mod by_id;
 mod cases;
+mod clients;
 mod compacted;
 mod counts;
 mod deleted_early;
@@ -16,67 +26,55 @@ mod deleted_key;
 mod deleted_topics;
 mod duplicate;
 mod exactly_once;
+mod excerpt;
+mod homes;
 mod inconsistent_offsets;
+mod judge;
 mod lost_write;
 mod named_records;
 mod nonmonotonic_poll;
 mod nonmonotonic_send;
 mod offset_lookup;
+mod op;
+mod packed;
+mod parts;
 mod poll_skip;
 mod polled_deletions;
 mod polls;
+mod records;
 mod retentions;
+mod seams;
 mod send_order;
+mod store;
+mod templates;
 mod timestamps;
 mod transactions;
 mod unseen;
+mod value_set;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
-use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
+use tribunal_common::{ClientObs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
 use crate::{CycleStep, Excuses, Kept, Names, Property, Truth, Violation};
 pub use accounts::Account;
-use analysis::Analysis;
+use clients::Clients;
 pub use counts::{LostRecords, SendCounts};
 pub use exactly_once::{Pipeline, processed};
+pub use excerpt::Excerpt;
+use judge::Judge;
 pub use lost_write::Acknowledgements;
 pub use offset_lookup::Begin;
+pub use op::{Op, OpKind, PartitionRef};
+use packed::Entry;
+use parts::Parts;
+use store::Store;
+pub use templates::PackedValue;
+use templates::Templates;
 pub use values::{ValueRef, Values};
-
-/// Index of a partition in a [`History`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PartitionRef(u32);
-
-/// One operation of a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Op {
-    /// Time at which the client reported it. All records of one poll have the same time.
-    pub at: Time,
-    /// The client.
-    pub node: NodeId,
-    /// The operation.
-    pub kind: OpKind,
-}
-
-/// [`ClientObs`] in compact form: partitions, keys and values are indices into the history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[allow(missing_docs)] // The fields are those of `ClientObs`.
-pub enum OpKind {
-    Acknowledged { id: u64, partition: PartitionRef, offset: i64 },
-    Assigned { partition: PartitionRef, offset: i64 },
-    Failed { id: u64, error: i16, definite: bool },
-    Polled { partition: PartitionRef, offset: i64, timestamp: i64, key: ValueRef, value: ValueRef },
-    Reset { partition: PartitionRef, offset: i64, truncated: bool },
-    Retried { partition: PartitionRef, error: i16 },
-    Send { id: u64, partition: PartitionRef, key: ValueRef, value: ValueRef },
-    TransactionBegun { number: u64 },
-    TransactionEnded { number: u64, outcome: TransactionOutcome },
-}
 
 /// The promises to the clients of this run that do not hold in every run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -161,13 +159,17 @@ pub(crate) struct Evidence<'a> {
 /// The operations of all clients, in the order of time.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    ops: Vec<Op>,
-    partitions: Vec<TopicIdPartition>,
-    places: SortedMap<TopicIdPartition, PartitionRef>,
-    recent: Option<(TopicIdPartition, PartitionRef)>,
-    values: Values,
-    /// By partition: the offset of its first poll, and the keys and values that were polled from there on, up to the first gap.
-    polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
+    store: Store,
+    templates: Templates,
+    clients: Clients,
+    operations: u64,
+    /// The time of the last operation.
+    end: Time,
+    /// The most bytes that the key and the value of a send have together.
+    largest_send: usize,
+    has_sends_without_acks: bool,
+    /// The operations since the last call of [`History::take_new`]. `None` before its first call.
+    new: Option<Vec<Op<PackedValue>>>,
     /// The log starts that brokers have reported, for a run without ground truth.
     log_starts: SortedMap<TopicIdPartition, i64>,
     /// Each rise of those: its time, its broker and the new log start.
@@ -182,8 +184,6 @@ pub struct History {
     waiting_producers: SortedSet<NodeId>,
     /// The producers whose library promises no order, even with idempotence.
     unordered_producers: SortedSet<NodeId>,
-    /// Each process that has ended, with the number of operations before that.
-    stops: SortedSet<(NodeId, usize)>,
 }
 
 impl History {
@@ -203,7 +203,7 @@ impl History {
     }
 
     pub(crate) fn note_stop(&mut self, node: NodeId) {
-        self.stops.insert((node, self.ops.len()));
+        self.clients.note_stop(node, self.operations);
     }
 
     /// Notes one of [`Truth::taken_again`]. Only a run without ground truth needs this.
@@ -231,31 +231,52 @@ impl History {
 
     /// Adds an observation that client `node` reported at `at`.
     pub fn record(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
-        let kind = match obs {
-            ClientObs::Send { id, partition, key, value } => OpKind::Send {
-                id: *id,
-                partition: self.place(*partition),
-                key: self.values.add(key.as_ref()),
-                value: self.values.add(value.as_ref()),
-            },
+        let Some(kind) = self.pack(obs) else { return };
+        let entry = Entry { number: self.operations, op: Op { at, node, kind } };
+        self.store.add(&entry);
+        self.clients.observe(&entry);
+        self.has_sends_without_acks |= matches!(kind, OpKind::Acknowledged { offset: ..0, .. });
+        self.operations += 1;
+        self.end = at;
+        if let Some(new) = &mut self.new {
+            new.push(entry.op);
+        }
+    }
+
+    /// The operation that an observation reports. `None` for one that is no part of the history.
+    #[inline]
+    fn pack(&mut self, obs: &ClientObs) -> Option<OpKind<PackedValue>> {
+        Some(match obs {
+            ClientObs::Send { id, partition, key, value } => {
+                let size = key.iter().chain(value).map(|bytes| bytes.len()).sum();
+                self.largest_send = self.largest_send.max(size);
+                OpKind::Send {
+                    id: *id,
+                    partition: self.store.place(*partition),
+                    key: self.templates.pack(key.as_deref()),
+                    value: self.templates.pack(value.as_deref()),
+                }
+            }
             ClientObs::Acknowledged { id, partition, offset } => {
-                OpKind::Acknowledged { id: *id, partition: self.place(*partition), offset: *offset }
+                OpKind::Acknowledged { id: *id, partition: self.store.place(*partition), offset: *offset }
             }
             ClientObs::Failed { id, error, definite } => OpKind::Failed { id: *id, error: *error, definite: *definite },
             ClientObs::Retried { partition, error } => {
-                OpKind::Retried { partition: self.place(*partition), error: *error }
+                OpKind::Retried { partition: self.store.place(*partition), error: *error }
             }
             ClientObs::Assigned { partition, offset } => {
-                OpKind::Assigned { partition: self.place(*partition), offset: *offset }
+                OpKind::Assigned { partition: self.store.place(*partition), offset: *offset }
             }
             ClientObs::Reset { partition, offset, truncated } => {
-                OpKind::Reset { partition: self.place(*partition), offset: *offset, truncated: *truncated }
+                OpKind::Reset { partition: self.store.place(*partition), offset: *offset, truncated: *truncated }
             }
-            ClientObs::Polled { partition, offset, timestamp, key, value } => {
-                let partition = self.place(*partition);
-                let (key, value) = self.polled(partition, *offset, key.as_ref(), value.as_ref());
-                OpKind::Polled { partition, offset: *offset, timestamp: *timestamp, key, value }
-            }
+            ClientObs::Polled { partition, offset, timestamp, key, value } => OpKind::Polled {
+                partition: self.store.place(*partition),
+                offset: *offset,
+                timestamp: *timestamp,
+                key: self.templates.pack(key.as_deref()),
+                value: self.templates.pack(value.as_deref()),
+            },
             ClientObs::TransactionBegun { number } => OpKind::TransactionBegun { number: *number },
             ClientObs::TransactionEnded { number, outcome } => {
                 OpKind::TransactionEnded { number: *number, outcome: *outcome }
@@ -274,95 +295,47 @@ impl History {
             | ClientObs::Headers { .. }
             // So are those of applications that use an outbox or a schema registry.
             | ClientObs::Outbox(_)
-            | ClientObs::Schema(_) => return,
-        };
-        self.ops.push(Op { at, node, kind });
+            | ClientObs::Schema(_) => return None,
+        })
     }
 
-    /// The key and value of a poll. Most records are polled several times, and are then compared and not hashed again.
-    fn polled(
-        &mut self,
-        partition: PartitionRef,
-        offset: i64,
-        key: Option<&Bytes>,
-        value: Option<&Bytes>,
-    ) -> (ValueRef, ValueRef) {
-        let (first, seen) = &mut self.polled[partition.0 as usize];
-        if seen.is_empty() {
-            *first = offset;
-        }
-        let at = usize::try_from(offset.wrapping_sub(*first)).unwrap_or(usize::MAX);
-        match seen.get(at) {
-            Some(&known) if self.values.get(known.1) == value && self.values.get(known.0) == key => known,
-            _ => {
-                let added = (self.values.add(key), self.values.add(value));
-                seen.extend((at == seen.len()).then_some(added));
-                added
-            }
-        }
+    /// The number of operations.
+    pub fn operations(&self) -> u64 {
+        self.operations
     }
 
-    fn place(&mut self, id: TopicIdPartition) -> PartitionRef {
-        match self.recent {
-            Some((recent, place)) if recent == id => place,
-            _ => {
-                let place = *self.places.entry(id).or_insert_with(|| {
-                    self.partitions.push(id);
-                    self.polled.push((0, Vec::new()));
-                    PartitionRef(self.partitions.len() as u32 - 1)
-                });
-                self.recent = Some((id, place));
-                place
-            }
-        }
+    /// All operations at once, which takes about 150 bytes for each.
+    pub fn unpack(&self) -> Excerpt<'_> {
+        let partitions = Vec::from_iter((0..self.store.partitions.len() as u32).map(PartitionRef));
+        Excerpt::new(self, &partitions, &self.store.entries())
     }
 
-    /// All operations, in the order of time.
-    pub fn ops(&self) -> &[Op] {
-        &self.ops
+    /// The operations since the last call, in the order of time. The first call returns all so far.
+    pub fn take_new(&mut self) -> Vec<Op<PackedValue>> {
+        self.new.replace(Vec::new()).unwrap_or_else(|| {
+            let entries = self.store.entries();
+            excerpt::order_of(&entries).map(|index| entries[index].op).collect()
+        })
     }
 
     /// Whether a client has reported a record as sent without knowing its offset, as one with `acks=0` does.
     pub fn has_sends_without_acks(&self) -> bool {
-        self.ops.iter().any(|op| matches!(op.kind, OpKind::Acknowledged { offset: ..0, .. }))
+        self.has_sends_without_acks
     }
 
     /// Whether any client but `prober` has sent a record.
     pub fn has_send(&self, prober: NodeId) -> bool {
-        self.ops.iter().any(|op| op.node != prober && matches!(op.kind, OpKind::Send { .. }))
+        self.clients.has_send(prober)
     }
 
     /// Whether any client but `prober` has had a record acknowledged. That of a transaction counts if it has committed.
     pub fn has_acknowledgement(&self, prober: NodeId) -> bool {
-        // Whether the open transaction of each producer has an acknowledged record.
-        let mut open = SortedMap::new();
-        for op in self.ops.iter().filter(|op| op.node != prober) {
-            match op.kind {
-                OpKind::TransactionBegun { .. } => _ = open.insert(op.node, false),
-                OpKind::Acknowledged { .. } => match open.get_mut(&op.node) {
-                    Some(has_record) => *has_record = true,
-                    None => return true,
-                },
-                OpKind::TransactionEnded { outcome, .. } => {
-                    let has_record = open.remove(&op.node) == Some(true);
-                    if has_record && outcome == TransactionOutcome::Committed {
-                        return true;
-                    }
-                }
-                _ => {}
-            }
-        }
-        false
+        self.clients.has_acknowledgement(prober)
     }
 
     /// The partition with this index.
     pub fn partition(&self, place: PartitionRef) -> TopicIdPartition {
-        self.partitions[place.0 as usize]
-    }
-
-    /// Keys and values.
-    pub fn values(&self) -> &Values {
-        &self.values
+        self.store.partition(place).id
     }
 
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations
@@ -379,35 +352,6 @@ impl History {
         evidence: Evidence<'_>,
         prober: Option<NodeId>,
     ) -> Judgement {
-        let mut analysis = Analysis::new(self, names, evidence, &promises.compacted);
-        if evidence.truth.is_none() {
-            analysis.find_lost_offsets(promises);
-        }
-        let mut judgement = Judgement::default();
-        let (violations, excused) = (&mut judgement.violations, &mut judgement.excused);
-        inconsistent_offsets::check(&analysis, promises, violations, excused);
-        judgement.duplicates = duplicate::check(&analysis, promises, violations, excused);
-        send_order::check(&analysis, promises, violations, excused);
-        nonmonotonic_send::check(&analysis, promises, violations, excused);
-        offset_lookup::check(&analysis, promises, violations, excused);
-        deleted_early::check(&analysis, promises, violations, excused);
-        polled_deletions::check(&analysis, promises, violations, excused);
-        aborted_read::check(&analysis, promises, violations);
-        let has_loss = lost_write::check(&analysis, promises, violations, excused);
-        if promises.final_polls {
-            unseen::check(&analysis, promises, violations, excused);
-            deleted_key::check(&analysis, promises, violations);
-            judgement.deleted_unread = unseen::deleted_unread(&analysis);
-        }
-        judgement.accounts = accounts::of(&analysis, promises, violations);
-        let steps = polls::steps(&analysis, promises);
-        poll_skip::check(&analysis, &steps, violations, excused);
-        nonmonotonic_poll::check(&analysis, &steps, violations, excused);
-        judgement.cycles = transactions::check(&analysis, promises, violations);
-        if promises.final_polls {
-            exactly_once::check(&analysis, promises, violations);
-        }
-        judgement.sends = prober.map(|prober| self.count(&analysis, promises, prober, has_loss));
-        judgement
+        Judge::new(promises, names, evidence).counting_sends(prober).judge(&Parts::of(self, promises, names))
     }
 }

@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use tribunal_contract::{SortedMap, Time};
 
-use super::analysis::{Ack, Analysis};
+use super::analysis::Analysis;
+use super::records::Ack;
 use super::{PartitionRef, Promises, ValueRef, lost_write};
 use crate::excuses::history::excuse_truncated;
 use crate::excuses::{Origin, Record};
@@ -26,11 +27,9 @@ impl Analysis<'_> {
         if let Some(ack) = self.ack_of(partition, offset, value) {
             return self.record_of(ack);
         }
-        let key = (partition, offset, value);
-        let read = self.reads.binary_search_by_key(&key, |read| (read.partition, read.offset, read.value));
-        let origin = read.map_or(Origin::Unknown, |at| Origin::Seen {
+        let origin = self.read_of(partition, offset, value).map_or(Origin::Unknown, |read| Origin::Seen {
             sent: self.sends(value).map_or(Time(0), |sends| sends.first),
-            known: self.reads[at].at,
+            known: read.at,
             producer: self.sends(value).filter(|sends| sends.count == 1).map(|sends| sends.producer),
         });
         Record { partition: self.history.partition(partition), offset, origin }
@@ -59,13 +58,12 @@ impl Analysis<'_> {
 
     /// Without ground truth, only `lost-write` shows which offsets a partition has lost.
     pub(super) fn find_lost_offsets(&mut self, promises: &Promises) {
-        let audited = promises.auditor.map(|auditor| self.polled_by(auditor));
         let mut lost: SortedMap<PartitionRef, Range<i64>> = SortedMap::new();
-        for ack in self.acks.iter().filter(|ack| lost_write::is_lost(self, promises, audited.as_deref(), ack)) {
+        for ack in self.acks.iter().filter(|ack| lost_write::is_lost(self, promises, ack)) {
             // The truncation may also have removed records without an acknowledgement, back to the last one that is kept.
             let offsets = lost.entry(ack.partition).or_insert_with(|| {
-                let earlier = self.acks.iter().filter(|other| other.partition == ack.partition && other.at < ack.at);
-                let kept = earlier.map(|other| other.offset).filter(|offset| *offset < ack.offset).max();
+                let earlier = self.acks_in(ack.partition, 0..ack.offset).iter().filter(|other| other.at < ack.at);
+                let kept = earlier.map(|other| other.offset).max();
                 kept.map_or(0, |last| last + 1)..ack.offset
             });
             offsets.end = ack.offset + 1;
@@ -77,7 +75,7 @@ impl Analysis<'_> {
     pub(super) fn excuse_gone(&self, property: Property, ack: &Ack) -> Option<Excused> {
         let is_replaced = || self.values_at(ack.partition, ack.offset).any(|other| other != ack.value);
         let follows_loss = self.lost_offsets.get(&ack.partition).is_some_and(|lost| lost.start <= ack.offset);
-        let is_gone = follows_loss && (!self.is_read(ack) || is_replaced());
+        let is_gone = follows_loss && (!ack.is_read || is_replaced());
         self.excuse_truncation(property, &self.record_of(ack), is_gone)
     }
 

@@ -9,10 +9,11 @@
 //! Records that were sent before it acknowledged the first one are therefore in any order, and only later ones are judged.
 //! As for `duplicate` and `send-order`, a batch does not count if a leader took it again because its log begins above the first one.
 
-use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
-use super::analysis::{Ack, Analysis};
+use super::analysis::Analysis;
 use super::cases::Cases;
+use super::records::Ack;
 use super::{PartitionRef, Promises};
 use crate::excuses::history::Append;
 use crate::{Case, Excused, Property, Violation};
@@ -40,7 +41,7 @@ pub(super) fn check(
         |before: &Ack, ack: &Ack| before.offset >= ack.offset && source(before) == source(ack) && before.id != ack.id;
     let is_ordered = |ack: &&Ack| promises.ordered.contains(&ack.producer);
     let mut acks: Vec<&Ack> = analysis.acks.iter().filter(is_ordered).collect();
-    acks.stable_sort_by_key(|ack| (ack.partition, ack.producer, ack.incarnation, ack.id));
+    acks.sort_by_key(|ack| (ack.partition, ack.producer, ack.incarnation, ack.id));
     let mut anomalies = acks.windows(2).filter(|pair| goes_back(pair[0], pair[1])).peekable();
     if anomalies.peek().is_none() {
         return;

@@ -12,14 +12,17 @@
 //! A leader that was replaced and does not know it yet answers from an older log. So only what every node knew that took
 //! itself for the leader counts as committed before.
 
+use std::cell::LazyCell;
 use std::ops::Range;
 
 use tribunal_contract::{SortedSet, Time};
 
 use super::analysis::Analysis;
 use super::cases::Cases;
+use super::records::ByPartition;
 use super::{Op, OpKind, PartitionRef, Promises};
 use crate::excuses::history::excuse_first_position;
+use crate::lookup::Lookup;
 use crate::{Case, Excused, Property, Violation};
 
 /// The position at which a consumer without committed offsets begins.
@@ -49,14 +52,15 @@ pub(super) fn check(
     if promises.begins.is_empty() {
         return;
     }
-    let records = polled(analysis, promises);
+    let records = LazyCell::new(|| polled(analysis, promises));
+    let last_sends = LazyCell::new(|| last_sends(analysis));
     let mut cases = Cases::new();
     let (mut begun, mut numbers) = (SortedSet::new(), SortedSet::new());
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         if let OpKind::Reset { partition, offset, truncated: true } = kind
             && let Some(diverged) = analysis.divergence(partition, at).filter(|diverged| offset < *diverged)
         {
-            cases.add(analysis, Property::OffsetLookup, partition, || {
+            cases.add(Property::OffsetLookup, partition, || {
                 let (called, who) = (analysis.called(partition), analysis.names.of_node(node));
                 let detail = format!(
                     "{called}: {who} goes back to {offset} after a truncation, and the logs diverge at {diverged}"
@@ -86,7 +90,7 @@ pub(super) fn check(
             let kept = found.iter().filter(move |record| !record.3 && !analysis.is_compacted(partition, record.1, at));
             kept.map(|&(partition, offset, timestamp, _)| (partition, offset, timestamp))
         };
-        let first = there(offset, offset + 1).next().filter(|_| offset < known);
+        let first = || there(offset, known.min(offset + 1)).next();
         let wrong = match begin {
             Begin::Earliest => there(start, offset).next().map(|(_, left, _)| format!("leaves out offset {left}")),
             Begin::Latest if offset > committed && !analysis.was_committed_end(partition, offset, at) => {
@@ -94,11 +98,11 @@ pub(super) fn check(
             }
             Begin::Latest if offset < known => Some(format!("{known} was committed before it asked")),
             Begin::Latest => None,
-            Begin::Stable => first_open(analysis, partition, start..offset, at)
+            Begin::Stable => first_open(analysis, &last_sends, partition, start..offset, at)
                 .map(|open| format!("the transaction of offset {open} is open")),
             Begin::MaxTimestamp => {
                 let newest = there(start, known).max_by_key(|&(_, offset, timestamp)| (timestamp, -offset));
-                newest.zip(first).filter(|(newest, first)| first.2 < newest.2).map(|(newest, first)| {
+                newest.zip(first()).filter(|(newest, first)| first.2 < newest.2).map(|(newest, first)| {
                     format!(
                         "the record there is of time {}, and that at offset {} of time {}",
                         first.2, newest.1, newest.2
@@ -109,7 +113,7 @@ pub(super) fn check(
                 // What was committed before it asked is found by its timestamp. If nothing is, the consumer asks for the end,
                 // and what was written in between is left out.
                 let left = there(start, offset.min(known)).find(|(_, _, timestamp)| *timestamp >= time);
-                let early = first.filter(|(_, _, timestamp)| offset > start && *timestamp < time);
+                let early = first().filter(|(_, _, timestamp)| offset > start && *timestamp < time);
                 left.map(|(_, left, timestamp)| format!("leaves out offset {left} of time {timestamp}"))
                     .or_else(|| early.map(|(_, _, timestamp)| format!("the record there is of time {timestamp}")))
             }
@@ -145,28 +149,43 @@ pub(super) fn check(
 }
 
 /// The first of these offsets whose transaction is still open at `at`: it is committed with a record that is sent later.
-fn first_open(analysis: &Analysis, partition: PartitionRef, offsets: Range<i64>, at: Time) -> Option<i64> {
-    let committed =
-        || analysis.acks.iter().filter(|ack| !analysis.may_be_left_out(ack.partition, ack.offset, ack.value));
-    let open: SortedSet<usize> = committed().filter(|ack| ack.sent > at).filter_map(|ack| ack.transaction).collect();
-    let mut here = committed().filter(|ack| ack.partition == partition && offsets.contains(&ack.offset));
-    here.find(|ack| ack.transaction.is_some_and(|one| open.contains(&one))).map(|ack| ack.offset)
+fn first_open(
+    analysis: &Analysis,
+    last_sends: &Lookup<usize, Time>,
+    partition: PartitionRef,
+    offsets: Range<i64>,
+    at: Time,
+) -> Option<i64> {
+    let is_open = |transaction: usize| last_sends.get(&transaction).is_some_and(|last| *last > at);
+    let mut open = analysis.acks_in(partition, offsets).iter().filter(|ack| ack.transaction.is_some_and(is_open));
+    open.find(|ack| !analysis.may_be_left_out(partition, ack.offset, ack.value)).map(|ack| ack.offset)
+}
+
+/// When each committed transaction has sent its last record.
+fn last_sends(analysis: &Analysis) -> Lookup<usize, Time> {
+    let mut last_sends = Lookup::default();
+    for ack in &analysis.acks {
+        if let Some(transaction) = ack.transaction
+            && !analysis.may_be_left_out(ack.partition, ack.offset, ack.value)
+        {
+            let last = last_sends.entry(transaction).or_insert(ack.sent);
+            *last = ack.sent.max(*last);
+        }
+    }
+    last_sends
 }
 
 /// What clients have polled, in order.
 fn polled(analysis: &Analysis, promises: &Promises) -> Vec<Polled> {
     let is_compacted = |partition| promises.compacted.contains_key(&analysis.history.partition(partition).topic);
-    let polled = analysis.history.ops().iter().filter_map(|op| match op.kind {
-        OpKind::Polled { partition, offset, timestamp, value, .. } => Some((
-            partition,
-            offset,
-            timestamp,
-            is_compacted(partition) && analysis.may_be_left_out(partition, offset, value),
-        )),
-        _ => None,
-    });
-    let mut records: Vec<Polled> = polled.collect();
-    records.sort_unstable();
+    let mut records = ByPartition::new(analysis.history);
+    for op in analysis.history.ops() {
+        if let OpKind::Polled { partition, offset, timestamp, value, .. } = op.kind {
+            let may_be_removed = analysis.may_be_left_out(partition, offset, value) && is_compacted(partition);
+            records.push(partition, (partition, offset, timestamp, may_be_removed));
+        }
+    }
+    let mut records = records.sorted();
     records.dedup();
     records
 }

@@ -4,9 +4,9 @@
 
 use tribunal_contract::Span;
 
+use super::Promises;
 use super::analysis::Analysis;
 use super::cases::Cases;
-use super::{OpKind, Promises};
 use crate::excuses::history::{excuse_deletions, excuse_old_record};
 use crate::{Case, Excused, Kept, Property, Violation};
 
@@ -22,20 +22,18 @@ pub(super) fn check(
     excused: &mut Vec<Excused>,
 ) {
     let history = analysis.history;
-    let Some(last) = history.ops().last().filter(|_| analysis.truth.is_none()) else { return };
-    let length = |value| history.values().get(value).map_or(0, |bytes| bytes.len() as u64);
-    let sizes = history.ops().iter().filter_map(|op| match op.kind {
-        OpKind::Send { key, value, .. } => Some(length(key) + length(value) + RECORD_OVERHEAD),
-        _ => None,
-    });
-    let (largest, mut cases) = (sizes.max().unwrap_or(0), Cases::new());
+    if analysis.truth.is_some() {
+        return;
+    }
+    let largest = history.whole.largest_send as u64 + RECORD_OVERHEAD;
+    let mut cases = Cases::new();
     for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition) {
         let (partition, id) = (acks[0].partition, history.partition(acks[0].partition));
-        let Some(last_kept) = history.kept_at(promises, id.topic, last.at) else { continue };
-        let starts = history.polled_starts.get(&id).map_or(&[][..], |starts| starts);
+        let Some(last_kept) = history.whole.kept_at(promises, id.topic, analysis.end) else { continue };
+        let starts = history.whole.polled_starts.get(&id).map_or(&[][..], |starts| starts);
         let called = analysis.called(partition);
         let first_kept = acks.iter().find(|ack| starts.last().is_none_or(|(.., start)| *start <= ack.offset));
-        excused.extend(first_kept.and_then(|ack| excuse_old_record(&called, last.at.since(ack.at), last_kept)));
+        excused.extend(first_kept.and_then(|ack| excuse_old_record(&called, analysis.end.since(ack.at), last_kept)));
         // Polls do not show the size of a log, but it has no more than the largest record at each offset.
         let size = largest.saturating_mul(acks[acks.len() - 1].offset.max(analysis.bound(partition)) as u64 + 1);
         excused.extend(excuse_deletions(&called, size, last_kept));
@@ -43,7 +41,7 @@ pub(super) fn check(
             let Some(&(at, node, _)) = starts.get(starts.partition_point(|(.., start)| *start <= ack.offset)) else {
                 break;
             };
-            let kept @ Kept { age, bytes, .. } = history.kept_at(promises, id.topic, at).unwrap_or(last_kept);
+            let kept @ Kept { age, bytes, .. } = history.whole.kept_at(promises, id.topic, at).unwrap_or(last_kept);
             let lived = Span::from_millis(at.since(ack.sent).as_millis());
             // A segment is as old as the newest record that compaction has left in it.
             let is_young = age.is_none_or(|age| lived + CLOCK_RESOLUTION < age) && ack.sent <= at;

@@ -5,10 +5,11 @@
 //! position had been deleted and the next leader still has older records. A consumer whose policy is another than the
 //! earliest offset may leave out more, if its position had been deleted.
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{NodeId, SortedSet, Time};
 
 use super::analysis::Analysis;
 use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
+use crate::lookup::Lookup;
 use crate::{Excused, Property, Violation};
 
 /// Two consecutive records that a consumer polled from a partition.
@@ -71,7 +72,7 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
     let rank = |partition, offset| offsets.partition_point(|known| *known < (partition, offset));
     // The last record and its time. After a reset that does not start over, whether the position had been deleted.
     type Last = ((i64, ValueRef), Time, Option<bool>);
-    let mut last: SortedMap<(NodeId, PartitionRef), Last> = SortedMap::new();
+    let mut last: Lookup<(NodeId, PartitionRef), Last> = Lookup::default();
     let mut steps = Vec::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         match kind {

@@ -9,13 +9,17 @@
 //! leader took again, because its log begins above the first one, does not count either, nor does a record that a producer
 //! without idempotence has given up: its request may still be on its way.
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet, StableSort, Time};
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{IndexedMap, NodeId, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
-use super::analysis::Analysis;
+use super::analysis::{ALL_OFFSETS, Analysis};
 use super::cases::Cases;
-use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
+use super::records::FinalRead;
+use super::value_set::ValueSet;
+use super::{Op, OpKind, PackedValue, PartitionRef, Promises, ValueRef};
 use crate::excuses::Origin;
+use crate::lookup::Lookup;
 use crate::{Case, Excused, Property, RunEvent, Violation};
 
 /// A producer and its incarnation.
@@ -31,101 +35,172 @@ enum Sent {
     BySeveral,
 }
 
+impl Sent {
+    /// The only sender of the value, and the ids of its sends.
+    fn sender(&self) -> Option<(Source, &[u64])> {
+        match self {
+            Sent::Once(source, id) => Some((*source, std::slice::from_ref(id))),
+            Sent::Again(source, ids) => Some((*source, ids)),
+            Sent::Never | Sent::BySeveral => None,
+        }
+    }
+}
+
+/// Where each key of each producer was first found in a topic. It is kept from one part of a history to the next.
+#[derive(Default)]
+pub(super) struct KeyPlaces(IndexedMap<(Uuid, Source), Lookup<PackedValue, KeyPlace>>);
+
+#[derive(Clone, Copy)]
+struct KeyPlace {
+    partition: i32,
+    offset: i64,
+}
+
+/// How far the records of one producer in one partition have come.
+struct Progress {
+    /// The id of the first record.
+    oldest_id: u64,
+    /// The lowest id that may follow.
+    next_id: u64,
+    /// The last record that was in order.
+    newest: FinalRead,
+}
+
+/// Follows the final reads in the order of their offsets.
+struct Order<'a> {
+    analysis: &'a Analysis<'a>,
+    promises: &'a Promises,
+    /// The time of the auditor's last poll.
+    at: Time,
+    /// The sends that have failed, by producer and id.
+    given_up: SortedSet<(NodeId, u64)>,
+    /// The values of producers without idempotence whose first place has passed.
+    seen: ValueSet<'a>,
+    progress: IndexedMap<(PartitionRef, Source), Progress>,
+    cases: Cases,
+}
+
 pub(super) fn check(
     analysis: &Analysis,
     promises: &Promises,
+    key_places: &mut KeyPlaces,
     violations: &mut Vec<Violation>,
     excused: &mut Vec<Excused>,
 ) {
     let Some(auditor) = promises.auditor else { return };
-    let (polled, at) = final_log(analysis, auditor);
     let sent = sent(analysis);
     let failed = |op: &Op| if let OpKind::Failed { id, .. } = op.kind { Some((op.node, id)) } else { None };
-    let given_up: SortedSet<(NodeId, u64)> = analysis.history.ops().iter().filter_map(failed).collect();
-    let mut cases = Cases::new();
-    let mut next: SortedMap<(PartitionRef, Source), (u64, i64, ValueRef)> = SortedMap::new();
-    let mut oldest: SortedMap<(PartitionRef, Source), u64> = SortedMap::new();
-    let mut seen: SortedSet<(PartitionRef, ValueRef)> = SortedSet::new();
-    let mut keys: SortedMap<(Uuid, ValueRef, Source), (PartitionRef, i64)> = SortedMap::new();
-    for (partition, offset, value, key) in polled {
-        let (source, ids) = match &sent[analysis.history.values().place(value)] {
-            Sent::Once(source, id) => (source, std::slice::from_ref(id)),
-            Sent::Again(source, ids) => (source, &ids[..]),
-            Sent::Never | Sent::BySeveral => continue,
-        };
-        let producer = source.0;
-        let topic = analysis.history.partition(partition).topic;
-        if promises.keyed.contains(&producer)
-            && key != ValueRef::NULL
-            && !may_have_moved(analysis, (partition, offset, value))
-        {
-            let (first, there) = *keys.entry((topic, key, *source)).or_insert((partition, offset));
-            if first != partition {
-                cases.add(analysis, Property::SendOrder, partition, || {
-                    let (called, other, key) =
-                        (analysis.called(partition), analysis.called(first), analysis.shown(key));
-                    let who = analysis.names.of_node(producer);
-                    let detail = format!(
-                        "records of {who} with key {key} are in {other} (offset {there}) and {called} (offset {offset})"
-                    );
-                    analysis.violation(Property::SendOrder, partition, at, detail)
-                });
-            }
+    let mut order = Order {
+        analysis,
+        promises,
+        at: analysis.history.whole.clients.last_poll(auditor),
+        given_up: analysis.history.ops().iter().filter_map(failed).collect(),
+        seen: ValueSet::new(analysis.history.values()),
+        progress: IndexedMap::new(),
+        cases: Cases::new(),
+    };
+    for read in &analysis.final_reads {
+        let Some((source, ids)) = sent[analysis.history.values().place(read.value)].sender() else { continue };
+        if read.key != ValueRef::NULL && promises.keyed.contains(&source.0) {
+            order.check_key(read, source, key_places);
         }
-        let idempotent = promises.idempotent.contains(&producer);
-        if idempotent && analysis.was_taken_again(partition, offset)
-            || analysis.history.unordered_producers.contains(&producer)
-        {
-            continue;
-        }
-        let is_compacted = promises.compacted.contains_key(&analysis.history.partition(partition).topic);
-        let mut is_first = || {
-            ids.len() == 1
-                && !is_compacted
-                && !given_up.contains(&(producer, ids[0]))
-                && seen.insert((partition, value))
-        };
-        if !(idempotent || promises.ordered.contains(&producer) && is_first()) {
-            continue;
-        }
-        // What was sent before the producer's first record that is left may have had its first place below the log start.
-        let oldest = *oldest.entry((partition, *source)).or_insert(ids[0]);
-        if !idempotent && ids[0] < oldest && analysis.is_below_start(partition, 0) {
-            continue;
-        }
-        let newest = next.entry((partition, *source)).or_insert((0, offset, value));
-        if let Some(id) = ids.get(ids.partition_point(|id| *id < newest.0)) {
-            *newest = (id + 1, offset, value);
-        } else if let Some(one) = excuse(analysis, *source, partition, [(offset, value), (newest.1, newest.2)]) {
-            excused.push(one);
-        } else {
-            cases.add_of_producer(analysis, Property::SendOrder, (partition, producer), [newest.1, offset], || {
-                let (called, producer) = (analysis.called(partition), analysis.names.of_node(producer));
-                let (shown, before) = (analysis.shown(value), analysis.shown(newest.2));
-                let detail = format!(
-                    "{called} holds {shown} of {producer} at offset {offset}, behind {before} at offset {}, which it sent later",
-                    newest.1
-                );
-                let cause = [newest.1, offset].into_iter().filter_map(|offset| analysis.commit_of(partition, offset));
-                let violation = analysis.violation(Property::SendOrder, partition, at, detail);
-                Violation { cause: cause.collect(), ..violation }
-            });
+        if order.is_promised(read, source.0, ids) {
+            order.check_order(read, source, ids, excused);
         }
     }
-    cases.into(violations);
+    order.cases.into(violations);
 }
 
-/// The partition, offset, value and key of each record that the auditor has polled, and the time of its last poll.
-fn final_log(analysis: &Analysis, auditor: NodeId) -> (Vec<(PartitionRef, i64, ValueRef, ValueRef)>, Time) {
-    let (mut polled, mut at) = (Vec::new(), Time(0));
-    for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
-        if let OpKind::Polled { partition, offset, key, value, .. } = op.kind {
-            polled.push((partition, offset, value, key));
-            at = op.at;
+impl Order<'_> {
+    /// Adds a case if the producer's first record with this key is in another partition.
+    fn check_key(&mut self, read: &FinalRead, source: Source, key_places: &mut KeyPlaces) {
+        let analysis = self.analysis;
+        let FinalRead { partition, offset, value, key } = *read;
+        if may_have_moved(analysis, (partition, offset, value)) {
+            return;
+        }
+        let id = analysis.history.partition(partition);
+        let places = key_places.0.entry((id.topic, source)).or_default();
+        let here = KeyPlace { partition: id.partition, offset };
+        let first = *places.entry(analysis.history.values().packed(key)).or_insert(here);
+        if first.partition == here.partition {
+            return;
+        }
+        self.cases.add(Property::SendOrder, partition, || {
+            let other = analysis.names.of_partition(TopicIdPartition { partition: first.partition, ..id });
+            let detail = format!(
+                "records of {} with key {} are in {other} (offset {}) and {} (offset {offset})",
+                analysis.names.of_node(source.0),
+                analysis.shown(key),
+                first.offset,
+                analysis.called(partition)
+            );
+            analysis.violation(Property::SendOrder, partition, self.at, detail)
+        });
+    }
+
+    /// Whether this copy of a record must be in the order of its producer's sends. `ids` are those of the sends of its value.
+    fn is_promised(&mut self, read: &FinalRead, producer: NodeId, ids: &[u64]) -> bool {
+        let history = self.analysis.history;
+        if history.whole.unordered_producers.contains(&producer) {
+            return false;
+        }
+        if self.promises.idempotent.contains(&producer) {
+            return !self.analysis.was_taken_again(read.partition, read.offset);
+        }
+        let [id] = *ids else { return false };
+        let is_compacted = self.promises.compacted.contains_key(&history.partition(read.partition).topic);
+        if !self.promises.ordered.contains(&producer) || is_compacted || self.given_up.contains(&(producer, id)) {
+            return false;
+        }
+        // Only the first place of the value counts.
+        self.seen.insert(read.partition, read.value)
+    }
+
+    /// Adds a case or an excuse if every send of the record's value precedes that of the producer's record before it in the log.
+    fn check_order(&mut self, read: &FinalRead, source: Source, ids: &[u64], excused: &mut Vec<Excused>) {
+        let analysis = self.analysis;
+        let first = Progress { oldest_id: ids[0], next_id: 0, newest: *read };
+        let progress = self.progress.entry((read.partition, source)).or_insert(first);
+        // What was sent before the producer's first record that is left may have had its first place below the log start.
+        // A window does not know that record, and leaves the decision to the whole partition.
+        let may_be_second_copy = ids[0] < progress.oldest_id
+            && !self.promises.idempotent.contains(&source.0)
+            && analysis.is_below_start(read.partition, 0);
+        if may_be_second_copy && !analysis.history.is_window {
+            return;
+        }
+        if let Some(id) = ids.get(ids.partition_point(|id| *id < progress.next_id)) {
+            progress.next_id = id + 1;
+            progress.newest = *read;
+            return;
+        }
+        let newest = progress.newest;
+        match excuse(analysis, source, read.partition, [(read.offset, read.value), (newest.offset, newest.value)]) {
+            Some(one) => excused.push(one),
+            None => self.add_overtaken(read, &newest, source.0),
         }
     }
-    polled.stable_sort();
-    (polled, at)
+
+    /// Adds the case that `late` is behind `early` in the log, although it was sent first.
+    fn add_overtaken(&mut self, late: &FinalRead, early: &FinalRead, producer: NodeId) {
+        let analysis = self.analysis;
+        let partition = late.partition;
+        let offsets = [early.offset, late.offset];
+        self.cases.add_of_producer(analysis, Property::SendOrder, (partition, producer), offsets, || {
+            let detail = format!(
+                "{} holds {} of {} at offset {}, behind {} at offset {}, which it sent later",
+                analysis.called(partition),
+                analysis.shown(late.value),
+                analysis.names.of_node(producer),
+                late.offset,
+                analysis.shown(early.value),
+                early.offset
+            );
+            let cause = offsets.into_iter().filter_map(|offset| analysis.commit_of(partition, offset)).collect();
+            Violation { cause, ..analysis.violation(Property::SendOrder, partition, self.at, detail) }
+        });
+    }
 }
 
 /// Keys move when a topic gets more partitions, but not those of the records that were written before.
@@ -142,7 +217,7 @@ fn excuse(analysis: &Analysis, source: Source, partition: PartitionRef, pair: [(
         let Origin::Seen { sent, .. } = late.origin else { return None };
         let case = Case::FirstRecordsOf(late.partition.topic);
         let excuse = analysis.events?.excuse_for(Property::SendOrder, case, Time(0)..=Time(u64::MAX))?;
-        let own = analysis.acks.iter().filter(|ack| (ack.partition, ack.producer) == (partition, source.0));
+        let own = analysis.acks_in(partition, ALL_OFFSETS).iter().filter(|ack| ack.producer == source.0);
         let first = own.filter(|ack| ack.incarnation >= source.1).map(|ack| ack.at).min();
         first.is_none_or(|first| sent <= first).then_some(excuse)
     };
@@ -152,7 +227,7 @@ fn excuse(analysis: &Analysis, source: Source, partition: PartitionRef, pair: [(
 /// The records whose first copy is behind one that their producer has sent later, whatever it was promised.
 pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: NodeId) -> u64 {
     let log = match promises.auditor {
-        Some(auditor) => Vec::from_iter(final_log(analysis, auditor).0.into_iter().map(|one| (one.0, one.1, one.2))),
+        Some(_) => Vec::from_iter(analysis.final_reads.iter().map(|read| (read.partition, read.offset, read.value))),
         None => {
             // Without the final reads, nothing tells which of two records at one offset is left. After a loss, new records can also
             // lie between the lost ones, at the offsets of their transaction markers.
@@ -162,7 +237,7 @@ pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: 
             Vec::from_iter(analysis.known.iter().copied().filter(|one| !unclear.contains(&one.0)))
         }
     };
-    let (mut sent, mut newest, mut overtaken) = (sent(analysis), SortedMap::new(), 0);
+    let (mut sent, mut newest, mut overtaken) = (sent(analysis), IndexedMap::new(), 0);
     for (partition, _, value) in log {
         let known = std::mem::replace(&mut sent[analysis.history.values().place(value)], Sent::Never);
         let Sent::Once(source, id) = known else { continue };
@@ -181,14 +256,9 @@ pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: 
 fn sent(analysis: &Analysis) -> Vec<Sent> {
     let values = analysis.history.values();
     let mut sent = vec![Sent::Never; values.len() + 1];
-    let mut lives: SortedMap<NodeId, (u64, usize, u32)> = SortedMap::new();
-    for (index, op) in analysis.history.ops().iter().enumerate() {
+    for (number, op) in analysis.history.numbered_ops() {
         let OpKind::Send { id, value, .. } = op.kind else { continue };
-        let (last, next, incarnation) = lives.entry(op.node).or_insert((id, index, 0));
-        let has_stopped = analysis.history.stops.range((op.node, *next)..=(op.node, index)).next().is_some();
-        *incarnation += u32::from(id < *last || has_stopped);
-        (*last, *next) = (id, index + 1);
-        let source = (op.node, *incarnation);
+        let source = (op.node, analysis.history.whole.clients.restarts(op.node, number));
         let known = &mut sent[values.place(value)];
         match known {
             Sent::Never => *known = Sent::Once(source, id),

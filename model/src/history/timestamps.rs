@@ -9,7 +9,10 @@ impl History {
     /// Shortens the promised lives by as much as the clocks in `events` have moved, and counts the anomalies that disappear.
     /// Many validations ask whether a tombstone may be gone, so the history is checked with both lives.
     pub(crate) fn excuse_ages(&self, promises: &mut Promises, names: &Names, events: &Truth, has_truth: bool) {
-        let Some(end) = self.ops.last().map(|op| op.at) else { return };
+        if self.operations == 0 {
+            return;
+        }
+        let end = self.end;
         let strict = promises.clone();
         for (topic, lives) in &mut promises.compacted {
             *lives = *lives - events.age_error(Some(*topic), end);

@@ -20,10 +20,12 @@ mod sends;
 use std::collections::BTreeMap;
 
 use tribunal_common::TransactionOutcome;
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet, Time};
 
 use super::analysis::Analysis;
+use super::records::ByPartition;
 use super::{Op, OpKind, PartitionRef, Promises};
+use crate::lookup::Lookup;
 use crate::{CycleStep, Property, Violation};
 
 /// An offset that a transaction has written or read.
@@ -62,10 +64,8 @@ struct Process {
     /// Whether the process has transactions of several operations.
     is_transactional: bool,
     open: Option<u32>,
-    /// The number of the first record in `sent`.
-    first_id: u64,
-    /// The transaction of each record.
-    sent: Vec<u32>,
+    /// The transaction of each record, by its id.
+    sent: Lookup<u64, u32>,
 }
 
 /// Returns the cycles behind the violations that it adds.
@@ -86,7 +86,7 @@ pub(super) fn check(
 impl Transactions {
     fn new(analysis: &Analysis, promises: &Promises) -> Transactions {
         let mut this = Transactions::default();
-        let mut processes: SortedMap<NodeId, Process> = SortedMap::new();
+        let mut processes: IndexedMap<NodeId, Process> = IndexedMap::new();
         for op in analysis.history.ops() {
             if matches!(op.kind, OpKind::TransactionBegun { .. }) {
                 processes.entry(op.node).or_default().is_transactional = true;
@@ -96,8 +96,8 @@ impl Transactions {
         for op in analysis.history.ops() {
             this.take(*op, processes.entry(op.node).or_default());
         }
-        this.writes.sort_unstable();
-        this.reads.sort_unstable();
+        this.writes = sorted(analysis, std::mem::take(&mut this.writes));
+        this.reads = sorted(analysis, std::mem::take(&mut this.reads));
         this.reads.dedup();
         this.keep_committed(promises);
         this
@@ -106,18 +106,14 @@ impl Transactions {
     fn take(&mut self, Op { at, node, kind }: Op, process: &mut Process) {
         match kind {
             OpKind::Send { id, .. } => {
-                if id != process.first_id + process.sent.len() as u64 {
-                    (process.first_id, process.sent) = (id, Vec::new());
-                }
                 let transaction = self.current(process, node, at);
-                process.sent.push(transaction);
+                process.sent.insert(id, transaction);
                 if !process.is_transactional {
                     process.open = None;
                 }
             }
             OpKind::Acknowledged { id, partition, offset } if offset >= 0 => {
-                let place = id.checked_sub(process.first_id).and_then(|place| process.sent.get(place as usize));
-                let Some(&transaction) = place else { return };
+                let Some(transaction) = process.sent.remove(&id) else { return };
                 self.writes.push(Access { partition, offset, transaction });
                 self.all[transaction as usize].ended = at;
             }
@@ -179,4 +175,11 @@ impl Transactions {
         let Transaction { node, began, .. } = self.all[transaction as usize];
         format!("the transaction of {} at {} s", analysis.names.of_node(node), analysis.names.seconds(began))
     }
+}
+
+/// Sorts accesses that are in the order of time.
+fn sorted(analysis: &Analysis, accesses: Vec<Access>) -> Vec<Access> {
+    let mut by_partition = ByPartition::new(analysis.history);
+    accesses.into_iter().for_each(|access| by_partition.push(access.partition, access));
+    by_partition.sorted()
 }

@@ -20,7 +20,7 @@ pub(super) fn check(
 ) {
     let mut cases = Cases::new();
     for ack in &analysis.acks {
-        if !promises.covers(ack.at) || analysis.is_read(ack) || analysis.is_record_deleted(ack) {
+        if !promises.covers(ack.at) || ack.is_read || analysis.is_record_deleted(ack) {
             continue;
         }
         if let Some(one) = analysis.excuse_naming(Property::Unseen, &analysis.record_of(ack)) {
@@ -45,7 +45,7 @@ pub(super) fn check(
 pub(super) fn deleted_unread(analysis: &Analysis) -> BTreeMap<TopicIdPartition, u64> {
     let mut unread = BTreeMap::new();
     for ack in &analysis.acks {
-        if analysis.is_record_below_start(ack) && !analysis.is_read(ack) {
+        if analysis.is_record_below_start(ack) && !ack.is_read {
             *unread.entry(analysis.history.partition(ack.partition)).or_default() += 1;
         }
     }

@@ -1,10 +1,11 @@
-//! Keys and values, each kept once.
+//! The keys and values of an excerpt, numbered in the order in which they first appear.
 
 use bytes::Bytes;
 
-use crate::digest;
+use super::templates::{PackedValue, Templates};
+use crate::lookup::Lookup;
 
-/// Index of a key or value of a history. Two references are equal exactly if the bytes are.
+/// Index of a key or value of an excerpt. Two references are equal exactly if the bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ValueRef(u32);
 
@@ -13,51 +14,14 @@ impl ValueRef {
     pub const NULL: ValueRef = ValueRef(u32::MAX);
 }
 
-/// The keys and values of a history.
-#[derive(Clone, Debug, Default)]
-pub struct Values {
-    all: Vec<Bytes>,
-    /// A hash table with open addressing. A slot has a digest and an index into `all` plus one, or zero if it is empty, so a
-    /// search reads no other values. The number of slots is a power of two, and at most half of them are used.
-    slots: Vec<(u32, u32)>,
+/// The keys and values of an excerpt.
+#[derive(Clone, Debug)]
+pub struct Values<'h> {
+    templates: &'h Templates,
+    all: Vec<PackedValue>,
 }
 
-impl Values {
-    pub(super) fn add(&mut self, value: Option<&Bytes>) -> ValueRef {
-        let Some(value) = value else { return ValueRef::NULL };
-        if self.all.len() * 2 >= self.slots.len() {
-            self.grow();
-        }
-        let digest = digest::bytes(0, value) as u32;
-        let mut slot = self.slot(digest);
-        while let (known, number @ 1..) = self.slots[slot] {
-            if known == digest && self.all[number as usize - 1] == value {
-                return ValueRef(number - 1);
-            }
-            slot = (slot + 1) & (self.slots.len() - 1);
-        }
-        self.all.push(value.clone());
-        self.slots[slot] = (digest, self.all.len() as u32);
-        ValueRef(self.all.len() as u32 - 1)
-    }
-
-    fn slot(&self, digest: u32) -> usize {
-        digest as usize & (self.slots.len() - 1)
-    }
-
-    #[cold]
-    fn grow(&mut self) {
-        let len = (self.slots.len() * 2).max(64);
-        let old = std::mem::replace(&mut self.slots, vec![(0, 0); len]);
-        for (digest, number) in old.into_iter().filter(|(_, number)| *number != 0) {
-            let mut slot = self.slot(digest);
-            while self.slots[slot].1 != 0 {
-                slot = (slot + 1) & (len - 1);
-            }
-            self.slots[slot] = (digest, number);
-        }
-    }
-
+impl Values<'_> {
     /// The number of distinct values, without the null value.
     pub(super) fn len(&self) -> usize {
         self.all.len()
@@ -69,28 +33,44 @@ impl Values {
         (value.0 as usize).min(self.all.len())
     }
 
+    /// The form of a value that is the same in every excerpt.
+    pub(super) fn packed(&self, value: ValueRef) -> PackedValue {
+        self.all.get(value.0 as usize).copied().unwrap_or(PackedValue::NULL)
+    }
+
     /// The bytes, or none for the null value.
-    pub fn get(&self, value: ValueRef) -> Option<&Bytes> {
-        self.all.get(value.0 as usize)
+    pub fn get(&self, value: ValueRef) -> Option<Bytes> {
+        self.templates.unpack(self.packed(value))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Gives each distinct key or value the next index.
+pub(super) struct Numbering {
+    all: Vec<PackedValue>,
+    indices: Lookup<PackedValue, ValueRef>,
+}
 
-    #[test]
-    fn equal_bytes_are_kept_once_and_found_again() {
-        let mut values = Values::default();
-        let refs: Vec<_> = (0..1_000).map(|i| values.add(Some(&Bytes::from(format!("v{i}"))))).collect();
-        for (i, value) in refs.iter().enumerate() {
-            let bytes = Bytes::from(format!("v{i}"));
-            assert_eq!(values.add(Some(&bytes)), *value);
-            assert_eq!(values.get(*value), Some(&bytes));
+impl Numbering {
+    /// A numbering with room for so many values.
+    pub(super) fn with_capacity(values: usize) -> Numbering {
+        Numbering {
+            all: Vec::with_capacity(values),
+            indices: Lookup::with_capacity_and_hasher(values, Default::default()),
         }
-        assert_eq!(values.all.len(), 1_000);
-        assert_eq!(values.add(None), ValueRef::NULL);
-        assert_eq!(values.get(ValueRef::NULL), None);
-        assert_ne!(values.add(Some(&Bytes::new())), ValueRef::NULL);
+    }
+
+    #[inline]
+    pub(super) fn index_of(&mut self, value: PackedValue) -> ValueRef {
+        if value == PackedValue::NULL {
+            return ValueRef::NULL;
+        }
+        *self.indices.entry(value).or_insert_with(|| {
+            self.all.push(value);
+            ValueRef(self.all.len() as u32 - 1)
+        })
+    }
+
+    pub(super) fn into_values(self, templates: &Templates) -> Values<'_> {
+        Values { templates, all: self.all }
     }
 }

@@ -3,60 +3,138 @@
 //! A transaction that polls its own send reads a record that is not committed. A fractured read takes one record of a
 //! transaction, and stops in another partition before a record of the same transaction.
 
-use super::{Access, Analysis, Transactions};
+use super::{Access, Analysis, PartitionRef, Transactions};
 use crate::history::cases::Cases;
+use crate::lookup::Lookup;
 use crate::{Property, Violation};
+
+/// A partition in which a reader has stopped before a record of a writer.
+#[derive(Clone, Copy)]
+struct Stop {
+    partition: PartitionRef,
+    /// The highest offset that the reader has read there.
+    reached: i64,
+    /// The writer's next offset.
+    missed: i64,
+}
 
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
-    let Transactions { writes, reads, all, .. } = transactions;
+    let mut fractures = Fractures::new(transactions);
     let place = |access: &Access| (access.partition, access.offset);
-    // What each transaction wrote, and the highest offset that each read in a partition.
-    let mut by_writer: Vec<_> = writes.iter().map(|write| (write.transaction, write.partition, write.offset)).collect();
-    by_writer.sort_unstable();
-    let mut highest: Vec<_> = reads.iter().map(|read| (read.transaction, read.partition, read.offset)).collect();
-    highest.sort_unstable();
-    let mut next = 0;
-    for read in reads {
-        while writes.get(next).is_some_and(|write| place(write) < place(read)) {
-            next += 1;
-        }
-        let Some(write) = writes.get(next).filter(|write| place(write) == place(read)) else { continue };
-        let at = all[read.transaction as usize].ended;
+    let mut writes = transactions.writes.iter().peekable();
+    for read in &transactions.reads {
+        while writes.next_if(|write| place(write) < place(read)).is_some() {}
+        let Some(write) = writes.peek().filter(|write| place(write) == place(read)) else { continue };
         if write.transaction == read.transaction {
-            cases.add(analysis, Property::PrecommittedRead, read.partition, || {
-                let called = transactions.called(read.transaction, analysis);
-                let offset = format!("{} offset {}", analysis.called(read.partition), read.offset);
-                let detail = format!("{offset}: {called} polls its own send");
-                analysis.violation(Property::PrecommittedRead, read.partition, at, detail)
-            });
-            continue;
-        }
-        let first = by_writer.partition_point(|other| other.0 < write.transaction);
-        for (_, partition, offset) in by_writer[first..].iter().take_while(|other| other.0 == write.transaction) {
-            if *partition == read.partition {
-                continue;
-            }
-            let after = highest.partition_point(|other| (other.0, other.1) <= (read.transaction, *partition));
-            let reached = after.checked_sub(1).map(|last| highest[last]);
-            let stopped = reached.filter(|last| (last.0, last.1) == (read.transaction, *partition) && last.2 < *offset);
-            if let Some((_, _, reached)) = stopped {
-                cases.add(analysis, Property::FracturedRead, *partition, || {
-                    let (reader, writer) = (
-                        transactions.called(read.transaction, analysis),
-                        transactions.called(write.transaction, analysis),
-                    );
-                    let (there, here) = (analysis.called(read.partition), analysis.called(*partition));
-                    let detail = format!(
-                        "{reader} reads {there} offset {} of {writer}, and {here} only to offset {reached}, before \
-                         offset {offset} of the same transaction",
-                        read.offset
-                    );
-                    analysis.violation(Property::FracturedRead, *partition, at, detail)
-                });
-                break;
-            }
+            cases.add(Property::PrecommittedRead, read.partition, || precommitted(analysis, transactions, read));
+        } else if let Some(stop) = fractures.first_stop(read, write.transaction) {
+            let tell = || fractured(analysis, transactions, read, write.transaction, stop);
+            cases.add(Property::FracturedRead, stop.partition, tell);
         }
     }
     cases.into(violations);
+}
+
+/// Finds where readers have stopped before the records of writers.
+struct Fractures {
+    writes: ByTransaction,
+    reads: ByTransaction,
+    /// The first two stops of each reader and writer that were asked for. At most one of them is in the partition of a read.
+    stops: Lookup<(u32, u32), [Option<Stop>; 2]>,
+}
+
+impl Fractures {
+    fn new(transactions: &Transactions) -> Fractures {
+        let count = transactions.all.len();
+        Fractures {
+            writes: ByTransaction::new(count, &transactions.writes),
+            reads: ByTransaction::new(count, &transactions.reads),
+            stops: Lookup::default(),
+        }
+    }
+
+    /// The first partition other than that of `read` in which its transaction has stopped before a record of `writer`.
+    fn first_stop(&mut self, read: &Access, writer: u32) -> Option<Stop> {
+        let reads = self.reads.of(read.transaction);
+        let writes = self.writes.of(writer);
+        if is_in_one_partition(reads) || is_in_one_partition(writes) {
+            return None;
+        }
+        let first_two = self.stops.entry((read.transaction, writer)).or_insert_with(|| {
+            let mut stops = stops(reads, writes);
+            [stops.next(), stops.next()]
+        });
+        first_two.iter().flatten().find(|stop| stop.partition != read.partition).copied()
+    }
+}
+
+/// `accesses` are sorted by partition.
+fn is_in_one_partition(accesses: &[Access]) -> bool {
+    accesses.first().map(|first| first.partition) == accesses.last().map(|last| last.partition)
+}
+
+/// Each partition in which `reads` end before one of `writes`. Both are sorted by partition and offset.
+fn stops(reads: &[Access], writes: &[Access]) -> impl Iterator<Item = Stop> {
+    writes.chunk_by(|a, b| a.partition == b.partition).filter_map(|writes| {
+        let partition = writes[0].partition;
+        let up_to_partition = &reads[..reads.partition_point(|read| read.partition <= partition)];
+        let reached = up_to_partition.last().filter(|read| read.partition == partition)?.offset;
+        let missed = writes.iter().find(|write| write.offset > reached)?.offset;
+        Some(Stop { partition, reached, missed })
+    })
+}
+
+/// Accesses by transaction, partition and offset.
+struct ByTransaction {
+    accesses: Vec<Access>,
+    /// The index of the first access of each transaction, and then the number of all.
+    starts: Vec<usize>,
+}
+
+impl ByTransaction {
+    /// Regroups accesses that are sorted by partition and offset, with a counting sort.
+    fn new(transactions: usize, by_partition: &[Access]) -> ByTransaction {
+        let mut starts = vec![0; transactions + 1];
+        for access in by_partition {
+            starts[access.transaction as usize + 1] += 1;
+        }
+        for transaction in 0..transactions {
+            starts[transaction + 1] += starts[transaction];
+        }
+        let mut accesses = by_partition.to_vec();
+        let mut free = starts.clone();
+        for access in by_partition {
+            let index = &mut free[access.transaction as usize];
+            accesses[*index] = *access;
+            *index += 1;
+        }
+        ByTransaction { accesses, starts }
+    }
+
+    fn of(&self, transaction: u32) -> &[Access] {
+        &self.accesses[self.starts[transaction as usize]..self.starts[transaction as usize + 1]]
+    }
+}
+
+fn precommitted(analysis: &Analysis, transactions: &Transactions, read: &Access) -> Violation {
+    let reader = transactions.called(read.transaction, analysis);
+    let detail = format!("{} offset {}: {reader} polls its own send", analysis.called(read.partition), read.offset);
+    let at = transactions.all[read.transaction as usize].ended;
+    analysis.violation(Property::PrecommittedRead, read.partition, at, detail)
+}
+
+fn fractured(analysis: &Analysis, transactions: &Transactions, read: &Access, writer: u32, stop: Stop) -> Violation {
+    let detail = format!(
+        "{} reads {} offset {} of {}, and {} only to offset {}, before offset {} of the same transaction",
+        transactions.called(read.transaction, analysis),
+        analysis.called(read.partition),
+        read.offset,
+        transactions.called(writer, analysis),
+        analysis.called(stop.partition),
+        stop.reached,
+        stop.missed
+    );
+    let at = transactions.all[read.transaction as usize].ended;
+    analysis.violation(Property::FracturedRead, stop.partition, at, detail)
 }

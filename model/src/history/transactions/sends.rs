@@ -6,16 +6,15 @@
 //! A transaction has a gap if another record lies between two of its own. Kafka does not promise that this never happens:
 //! transactions of several producers share partitions.
 
-use tribunal_contract::SortedMap;
-
 use super::{Analysis, Op, OpKind, PartitionRef, Transaction, Transactions};
 use crate::history::cases::Cases;
+use crate::lookup::Lookup;
 use crate::{Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
     // Acknowledgements of a partition come in the order of its offsets, except where a batch was sent again.
-    let mut last = SortedMap::new();
+    let mut last = Lookup::default();
     for op in analysis.history.ops().iter().filter(|op| transactions.transactional.contains(&op.node)) {
         let OpKind::Acknowledged { id, partition, offset } = op.kind else { continue };
         let Some(transaction) = writer(transactions, op, partition, offset) else { continue };
@@ -33,7 +32,7 @@ pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations
             false if within && has_others(transactions, partition, before, offset) => Property::IntSendSkip,
             false => continue,
         };
-        cases.add(analysis, property, partition, || {
+        cases.add(property, partition, || {
             let (called, node) = (analysis.called(partition), analysis.names.of_node(op.node));
             let at = analysis.names.seconds(op.at);
             let detail = format!("{called}: {node} writes offset {before} and then {offset} at {at} s");

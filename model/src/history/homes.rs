@@ -1,0 +1,42 @@
+//! The window in which each value has first appeared, in about five bytes for a generated value.
+
+use super::templates::PackedValue;
+use crate::lookup::Lookup;
+
+/// The number of consecutive values of a template that share a page.
+const PAGE: u32 = 16;
+const NOWHERE: u32 = u32::MAX;
+
+/// Index of a window of a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WindowRef(pub(super) u32);
+
+/// The home of each value. Values that differ only in the length of their padding share one.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Homes {
+    /// The index of each page, by its template and its number within that.
+    indices: Lookup<(u32, u32), u32>,
+    pages: Vec<[u32; PAGE as usize]>,
+}
+
+impl Homes {
+    pub(super) fn get(&self, value: PackedValue) -> Option<WindowRef> {
+        let page = *self.indices.get(&(value.template, value.number / PAGE))?;
+        let home = self.pages[page as usize][(value.number % PAGE) as usize];
+        (home != NOWHERE).then_some(WindowRef(home))
+    }
+
+    /// The home of a value. It is `window` if the value had none.
+    #[inline]
+    pub(super) fn get_or_set(&mut self, value: PackedValue, window: WindowRef) -> WindowRef {
+        let page = *self.indices.entry((value.template, value.number / PAGE)).or_insert_with(|| {
+            self.pages.push([NOWHERE; _]);
+            self.pages.len() as u32 - 1
+        });
+        let home = &mut self.pages[page as usize][(value.number % PAGE) as usize];
+        if *home == NOWHERE {
+            *home = window.0;
+        }
+        WindowRef(*home)
+    }
+}
