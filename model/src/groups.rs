@@ -2,20 +2,25 @@
 
 mod abandoned;
 mod deliveries;
+mod ending;
+mod offset_set;
+mod processed;
 mod retention;
 
 use std::ops::Range;
 
 use tribunal_common::{ClientObs, GroupMember, METADATA_LOG, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Str;
 
 use self::abandoned::Abandoned;
-pub use self::deliveries::Deliveries;
+use self::offset_set::OffsetSet;
+use self::processed::Processed;
 use self::retention::Retention;
 use crate::excuses::offsets::{Expiries, Rewinds, excuse_expiry};
-use crate::{Excused, Subject};
-use crate::{Names, Property, Truth, Violation};
+use crate::{Excused, Names, Property, Subject, Violation};
+
+pub use self::deliveries::Deliveries;
 
 /// A member has at most one commit in flight, and one that waits.
 const COMMITS_UNDER_WAY: u8 = 2;
@@ -42,7 +47,7 @@ pub struct GroupPromise {
 /// The judge of the groups of a run. Without groups it costs nothing.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Groups {
-    groups: SortedMap<Str, Group>,
+    groups: IndexedMap<Str, Group>,
     promises: Vec<GroupPromise>,
     /// Whether groups without a promise are judged too.
     judges_all: bool,
@@ -51,15 +56,15 @@ pub struct Groups {
     /// `None` if it is not known how long offsets are kept.
     retention: Option<Retention>,
     /// For members that were reset: the number of their next commits that may be from before, and the offset of the reset.
-    before_reset: SortedMap<(NodeId, TopicPartition), (u8, i64)>,
+    before_reset: IndexedMap<(NodeId, TopicPartition), (u8, i64)>,
     /// Offsets acknowledged to producers.
-    acknowledged: SortedMap<TopicIdPartition, SortedSet<i64>>,
+    acknowledged: IndexedMap<TopicIdPartition, OffsetSet>,
     /// Offsets that the auditor has read at the end.
-    audited: SortedMap<TopicIdPartition, SortedSet<i64>>,
+    audited: IndexedMap<TopicIdPartition, OffsetSet>,
     /// The offsets up to which the run has waited for the groups.
-    awaited: SortedMap<TopicIdPartition, i64>,
+    awaited: IndexedMap<TopicIdPartition, i64>,
     /// The highest log start offset that a replica has had.
-    log_starts: SortedMap<TopicIdPartition, i64>,
+    log_starts: IndexedMap<TopicIdPartition, i64>,
 }
 
 /// The known state of a group.
@@ -74,14 +79,13 @@ struct Group {
     /// The instance id of each static member, by its member id.
     instances: SortedMap<Str, Str>,
     /// The members that hold a partition, as they know it.
-    holders: SortedMap<TopicPartition, SortedMap<NodeId, Hold>>,
+    holders: IndexedMap<TopicPartition, SortedMap<NodeId, Hold>>,
     /// The last answered commit of each partition: generation, offset, and when it was answered.
-    answered: SortedMap<TopicPartition, (i32, i64, Time)>,
+    answered: IndexedMap<TopicPartition, (i32, i64, Time)>,
     abandoned: Abandoned,
     /// The lowest offset that a holder of each partition was reset to since its last answered commit.
     resets: SortedMap<TopicPartition, i64>,
-    /// How often each record was processed, by offset and leader epoch.
-    processed: SortedMap<TopicIdPartition, SortedMap<(i64, i32), u32>>,
+    processed: IndexedMap<TopicIdPartition, Processed>,
     /// Deleted records that a member was reset to. A log start may go back if its leader fails before it is acknowledged,
     /// and a member that has just been told OFFSET_OUT_OF_RANGE then begins with them again. `deleted-as-asked` judges the broker.
     undeleted: Vec<(TopicIdPartition, Range<i64>)>,
@@ -103,28 +107,8 @@ impl Group {
         !is_known || self.has_expired
     }
 
-    fn has_processed(&self, partition: TopicIdPartition, offset: i64) -> bool {
-        self.processed
-            .get(&partition)
-            .is_some_and(|done| done.range((offset, i32::MIN)..=(offset, i32::MAX)).next().is_some())
-    }
-
     fn rewinds(&self, key: &TopicPartition) -> Rewinds<'_> {
         Rewinds { partition: key.1, abandoned: self.abandoned.rewinds(key), expiries: self.expired.get(&key.0) }
-    }
-
-    /// The excuse of the group `name`, which commits before it processes, for processing a record so many times.
-    fn excuse_repeats(
-        &self,
-        name: &str,
-        (id, offset): (TopicIdPartition, i64),
-        times: u32,
-        names: &Names,
-    ) -> Option<Excused> {
-        let resets = self.undeleted.iter().filter(|(of, offsets)| *of == id && offsets.contains(&offset)).count();
-        let event = format!("{name} goes back to offset {offset} of {}", names.of_partition(id));
-        let key = (Str::from(names.of_topic(id).unwrap_or_default()), id.partition);
-        self.rewinds(&key).excuse_repeats(offset, times - 1, resets, event)
     }
 }
 
@@ -326,15 +310,14 @@ impl Groups {
             ClientObs::Processed { group, partition, offset, leader_epoch }
             | ClientObs::GivenUp { group, partition, offset, leader_epoch, .. } => {
                 let Group { processed, expired, .. } = self.groups.entry(group.clone()).or_default();
-                let times = processed.entry(*partition).or_default().entry((*offset, *leader_epoch)).or_default();
-                *times += 1;
-                if *times > 1 {
+                let is_first = processed.entry(*partition).or_default().add(*offset, *leader_epoch);
+                if !is_first {
                     expired.get_mut(&Str::from(names.of_topic(*partition)?))?.repeated(partition.partition, *offset);
                 }
             }
             ClientObs::Reset { partition, offset, .. } => {
                 if let Some(audited) = self.audited.get_mut(partition).filter(|_| auditor == Some(node)) {
-                    audited.split_off(offset);
+                    audited.truncate(*offset);
                 }
                 // The log has changed under the group: its offsets mean something else.
                 let key = (Str::from(names.of_topic(*partition)?), partition.partition);
@@ -460,24 +443,6 @@ impl Groups {
         broken.map(|detail| (Property::OneOwnerPerGeneration, detail))
     }
 
-    /// The anomalies that standing excuses have covered.
-    pub fn excused(&self, names: &Names) -> Vec<Excused> {
-        let mut all = self.excused.clone();
-        for (name, group) in self
-            .promises
-            .iter()
-            .filter(|promise| promise.at_most_once)
-            .filter_map(|promise| self.groups.get_key_value(&promise.group))
-        {
-            for (id, processed) in &group.processed {
-                for (&(offset, _), &times) in processed.iter().filter(|(_, times)| **times > 1) {
-                    all.extend(group.excuse_repeats(name, (*id, offset), times, names));
-                }
-            }
-        }
-        all
-    }
-
     /// A member's process has ended: it holds nothing any more.
     pub fn on_crash(&mut self, node: NodeId) {
         for group in self.groups.values_mut() {
@@ -485,87 +450,6 @@ impl Groups {
                 holders.remove(&node);
             }
         }
-    }
-
-    /// Judges what was processed. `audited` tells whether the auditor has read everything and the groups have caught
-    /// up, without which nothing can be missed. With `truth`, records that were deleted in time do not count.
-    pub fn finish(&self, at: Time, audited: bool, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
-        let none = Group::default();
-        let mut violations = Vec::new();
-        let mut broken = |property: Property, partition: TopicIdPartition, detail: String, subjects| {
-            violations.push(Violation {
-                property,
-                partition: Some(partition),
-                at,
-                node: None,
-                detail,
-                cause: Vec::new(),
-                subjects,
-            });
-        };
-        for promise in &self.promises {
-            let group = self.groups.get(&promise.group).unwrap_or(&none);
-            let name = &promise.group;
-            if promise.at_least_once && audited {
-                for (partition, acknowledged) in &self.acknowledged {
-                    if !names
-                        .of_topic(*partition)
-                        .is_some_and(|topic| promise.topics.iter().any(|name| *name == *topic))
-                    {
-                        continue;
-                    }
-                    let there = self.audited.get(partition);
-                    // A group that is slower than retention begins where the log does now.
-                    let reported = self.log_starts.get(partition).copied().unwrap_or(0);
-                    let start = truth.map_or(reported, |truth| truth.deleted_below(*partition));
-                    let end = self.awaited.get(partition).copied().unwrap_or(i64::MAX);
-                    let is_missed = |offset: &&i64| {
-                        (start..end).contains(*offset)
-                            && there.is_some_and(|there| there.contains(offset))
-                            && !group.has_processed(*partition, **offset)
-                    };
-                    let missed: Vec<&i64> = acknowledged.iter().filter(is_missed).collect();
-                    if let Some(first) = missed.first() {
-                        let called = names.of_partition(*partition);
-                        let detail = format!(
-                            "{called}: group {name} has not processed {}, the first one is offset {first}",
-                            records(missed.len() as u64)
-                        );
-                        broken(
-                            Property::GroupMissed,
-                            *partition,
-                            detail,
-                            missed.iter().map(|offset| Subject::read_by(name, *partition, **offset)).collect(),
-                        );
-                    }
-                }
-            }
-            if promise.at_most_once {
-                for (partition, processed) in &group.processed {
-                    let again: Vec<_> = processed
-                        .iter()
-                        .filter(|((offset, _), times)| {
-                            **times > 1 && group.excuse_repeats(name, (*partition, *offset), **times, names).is_none()
-                        })
-                        .collect();
-                    if let Some(((first, _), times)) = again.first() {
-                        let called = names.of_partition(*partition);
-                        let detail = format!(
-                            "{called}: group {name} has processed {} more than once, the first one is offset {first}, \
-                             {times} times",
-                            records(again.len() as u64)
-                        );
-                        broken(
-                            Property::GroupRepeated,
-                            *partition,
-                            detail,
-                            again.iter().map(|((offset, _), _)| Subject::read_by(name, *partition, *offset)).collect(),
-                        );
-                    }
-                }
-            }
-        }
-        violations
     }
 }
 

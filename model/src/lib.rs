@@ -9,10 +9,11 @@
 //! | the one list of properties, each with its sentence | `property.rs` |
 //! | an invariant: a file each | `invariants/replication`, `invariants/quorum` |
 //! | a validation of what clients saw: a file each | `history` |
+//! | how a long history is packed, and judged part by part | `history/store.rs`, `history/parts.rs` |
 //! | the ground truth: logs, leaders and commits | `truth` |
 //! | every exemption, as a row with its event, scope and source | `excuses/rules.rs`, `excuses/cases.rs` |
 //! | the subjects of a violation, with their epochs | `identities.rs` |
-//! | consumer groups: owners, commits, what was processed | `groups.rs` |
+//! | consumer groups: owners, commits, what was processed | `groups.rs`, `groups` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
 //! | a user's program: the results of its checks, and its output against its input | `program.rs`, `delivery.rs` |

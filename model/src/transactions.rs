@@ -8,7 +8,7 @@ mod stored;
 use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionState};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, Time};
 use tribunal_protocol::Str;
 
 use crate::{Case, Entity, Names, Property, Subject, Truth, Violation};
@@ -21,9 +21,9 @@ use stored::StoredStates;
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Transactions {
     /// The transactional batches and markers of each partition.
-    ledgers: SortedMap<TopicIdPartition, Ledger>,
+    ledgers: IndexedMap<TopicIdPartition, Ledger>,
     /// The newest state of each producer's transaction.
-    decisions: SortedMap<i64, Decision>,
+    decisions: IndexedMap<i64, Decision>,
     /// The clients that read committed records only.
     readers: BTreeSet<NodeId>,
     /// The offsets that groups have committed in transactions.
@@ -232,17 +232,15 @@ impl Transactions {
             return None;
         }
         let (producer_id, epoch) = written.producer;
-        let (called, offset) = (names.of_partition(id), written.offsets.0);
+        let record = || format!("{} offset {}", names.of_partition(id), written.offsets.0);
         let known = ledger.epochs(producer_id);
         let ended = ledger.apply(written);
         // A leader that has forgotten a producer takes a marker of any epoch, as in Kafka. It ends no transaction then.
         let is_idle_marker = written.kind != Kind::Records && ended.is_none();
         let known = known.filter(|_| !(is_idle_marker && truth.may_have_forgotten(id, producer_id, at)));
         if let Some(known) = known.filter(|known| known.0 > epoch) {
-            let detail = format!(
-                "{called} offset {offset}: producer {producer_id} writes in epoch {epoch}, after epoch {}",
-                known.0
-            );
+            let detail =
+                format!("{}: producer {producer_id} writes in epoch {epoch}, after epoch {}", record(), known.0);
             return Some((Property::TransactionEpochs, Some(id), detail));
         }
         let Kind::Marker { coordinator_epoch, committed } = written.kind else {
@@ -250,8 +248,9 @@ impl Transactions {
         };
         if let Some(known) = known.filter(|known| known.1 > coordinator_epoch) {
             let detail = format!(
-                "{called} offset {offset}: a marker of producer {producer_id} comes from its coordinator of epoch \
+                "{}: a marker of producer {producer_id} comes from its coordinator of epoch \
                  {coordinator_epoch}, after one of epoch {}",
+                record(),
                 known.1
             );
             return Some((Property::TransactionEpochs, Some(id), detail));
@@ -276,7 +275,8 @@ impl Transactions {
             }
         };
         let detail = format!(
-            "{called} offset {offset}: a marker {ends} the records of producer {producer_id} from offset {first} on, but {why}"
+            "{}: a marker {ends} the records of producer {producer_id} from offset {first} on, but {why}",
+            record()
         );
         Some((Property::TransactionAtomicity, Some(id), detail))
     }
@@ -355,20 +355,36 @@ impl Transactions {
             return Some((Property::TransactionEpochs, None, detail));
         }
         let ended = Some(before).filter(|before| state == TransactionState::Complete && before.is_ending())?;
-        for (topic, partition) in &ended.partitions {
-            // A deleted topic gets no marker.
-            let mut places = names.ids_of(topic).map(|topic| TopicIdPartition { topic, partition: *partition });
-            let Some(place) = places.find(|id| truth.partition(*id).is_none_or(|known| !known.removed)) else {
-                continue;
-            };
-            let open = self.ledgers.get(&place).and_then(|ledger| ledger.open(producer_id));
-            // Records of a later epoch belong to the next transaction.
-            if let Some((first, _)) = open.filter(|(_, opened)| *opened <= epoch) {
-                let (called, id) = (names.of_partition(place), &ended.id);
-                let detail = format!(
-                    "{called}: the transaction of {id} is complete, but its records from offset {first} on have no marker"
-                );
-                return Some((Property::TransactionMarkers, Some(place), detail));
+        let (place, first) = self.first_unmarked((producer_id, epoch), &ended.partitions, names, truth)?;
+        let (called, id) = (names.of_partition(place), &ended.id);
+        let detail = format!(
+            "{called}: the transaction of {id} is complete, but its records from offset {first} on have no marker"
+        );
+        Some((Property::TransactionMarkers, Some(place), detail))
+    }
+
+    /// The first of `partitions` in which a producer has records without a marker, of this epoch or an earlier one, with the
+    /// offset at which they begin. Records of a later epoch belong to the next transaction.
+    fn first_unmarked(
+        &self,
+        (producer_id, epoch): (i64, i16),
+        partitions: &[(Str, i32)],
+        names: &Names,
+        truth: &Truth,
+    ) -> Option<(TopicIdPartition, i64)> {
+        for of_topic in partitions.chunk_by(|a, b| a.0 == b.0) {
+            let topics = Vec::from_iter(names.ids_of(&of_topic[0].0));
+            for (_, partition) in of_topic {
+                // A deleted topic gets no marker.
+                let mut places = topics.iter().map(|topic| TopicIdPartition { topic: *topic, partition: *partition });
+                let Some(place) = places.find(|id| truth.partition(*id).is_none_or(|known| !known.removed)) else {
+                    continue;
+                };
+                if let Some((first, opened)) = self.ledgers.get(&place).and_then(|ledger| ledger.open(producer_id))
+                    && opened <= epoch
+                {
+                    return Some((place, first));
+                }
             }
         }
         None

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Str;
 
 use super::{GroupPromise, Groups, TopicPartition};
@@ -50,18 +50,18 @@ struct Jump {
 /// Follows the positions of groups.
 #[derive(Clone, Debug, Default)]
 pub struct Deliveries {
-    members: SortedMap<NodeId, Str>,
+    members: IndexedMap<NodeId, Str>,
     /// The members that were last told that a partition has no committed offset.
     without_offset: SortedSet<(NodeId, TopicPartition)>,
     expired: SortedSet<(Str, Str)>,
     jumps: SortedMap<(Str, TopicIdPartition), Vec<Jump>>,
     /// The acknowledged records of each producer's open transaction, and those of earlier ones that did not commit.
-    open: SortedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    open: IndexedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     uncommitted: Vec<(TopicIdPartition, i64)>,
     /// The records that each member has polled, and neither processed nor put into a transaction.
-    unconfirmed: SortedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    unconfirmed: IndexedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     /// The records of transactions whose member has not learned of a commit, by group.
-    in_doubt: SortedMap<Str, SortedSet<(TopicIdPartition, i64)>>,
+    in_doubt: IndexedMap<Str, SortedSet<(TopicIdPartition, i64)>>,
     recent: SortedMap<Str, VecDeque<CauseStep>>,
     /// Whether a skipped record that its group was owed needs an excuse of the scenario.
     pub(crate) is_strict: bool,
@@ -83,14 +83,22 @@ impl Deliveries {
     fn of_client(&mut self, at: Time, node: NodeId, client: &ClientObs, names: &Names) {
         match client {
             ClientObs::Acknowledged { partition, offset, .. } => {
-                self.open.entry(node).and_modify(|open| open.push((*partition, *offset)));
+                if let Some(open) = self.open.get_mut(&node) {
+                    open.push((*partition, *offset));
+                }
             }
             ClientObs::Polled { partition, offset, .. } => {
-                _ = self.unconfirmed.entry(node).and_modify(|polled| polled.push((*partition, *offset)))
+                if let Some(polled) = self.unconfirmed.get_mut(&node) {
+                    polled.push((*partition, *offset));
+                }
             }
             ClientObs::Processed { group, partition, offset, .. } => {
-                self.unconfirmed.entry(node).and_modify(Vec::clear);
-                self.in_doubt.get_mut(group).into_iter().for_each(|all| _ = all.remove(&(*partition, *offset)));
+                if let Some(polled) = self.unconfirmed.get_mut(&node) {
+                    polled.clear();
+                }
+                if let Some(in_doubt) = self.in_doubt.get_mut(group) {
+                    in_doubt.remove(&(*partition, *offset));
+                }
             }
             ClientObs::TransactionBegun { .. } => {
                 if let Some((group, polled)) = self.members.get(&node).zip(self.unconfirmed.get_mut(&node)) {
@@ -166,22 +174,19 @@ impl Deliveries {
         let mut totals = SortedMap::new();
         let uncommitted: SortedSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
         let mut found = SortedMap::new();
+        let written = groups.written_topics(names);
         for promise in &groups.promises {
-            for (&id, acknowledged) in &groups.acknowledged {
-                let topic = promise.topics.iter().find(|topic| names.of_topic(id) == Some(topic.as_str()));
-                let (Some(topic), Some(&end)) = (topic, groups.awaited.get(&id)) else { continue };
+            for (id, topic) in written.read_by(promise) {
+                let Some(&end) = groups.awaited.get(&id) else { continue };
                 // Real brokers give no ground truth, but report their log starts.
                 let reported = groups.log_starts.get(&id).copied().filter(|_| truth.partition(id).is_none());
                 let (start, jumps) =
                     (reported.unwrap_or(truth.deleted_below(id)), self.jumps.get(&(promise.group.clone(), id)));
 
-                let group = groups.groups.get(&promise.group);
-                let is_skipped = |&&offset: &&i64| {
-                    !group.is_some_and(|group| group.has_processed(id, offset))
-                        && !uncommitted.contains(&(id, offset))
-                        && (offset < start || groups.audited.get(&id).is_some_and(|read| read.contains(&offset)))
+                let is_skipped = |&offset: &i64| {
+                    !uncommitted.contains(&(id, offset)) && (offset < start || groups.is_audited(id, offset))
                 };
-                for &offset in acknowledged.range(..end).filter(is_skipped) {
+                for offset in groups.unprocessed(&promise.group, id).within(0..end).filter(is_skipped) {
                     let jump = jumps.into_iter().flatten().find(|jump| offset < jump.to);
                     let cause = match jump {
                         Some(jump) if offset < truth.partition(id).map_or(start, |log| log.start_by(jump.at)) => {
@@ -252,7 +257,9 @@ impl Deliveries {
     /// Whether a partition was added while the group was reading its topic. `first` is the group's first position in it.
     fn is_added_under_group(&self, group: &Str, id: TopicIdPartition, first: &Jump, truth: &Truth) -> bool {
         let Some(added) = truth.events.get(&RunEvent::AddedPartitions(id.topic)) else { return false };
-        let of_topic = self.jumps.iter().filter(|((own, other), _)| own == group && other.topic == id.topic);
+        let [lowest, highest] =
+            [i32::MIN, i32::MAX].map(|partition| (group.clone(), TopicIdPartition { partition, ..id }));
+        let of_topic = self.jumps.range(lowest..=highest);
         let began = of_topic.filter_map(|(_, jumps)| jumps.first()).map(|jump| jump.at).min();
         began.is_some_and(|began| began < added.last.min(first.at)) && added.first <= first.at
     }

@@ -1,7 +1,7 @@
 //! How old the committed offsets of a group can be at most, from what its members report.
 
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use super::TopicPartition;
@@ -14,13 +14,13 @@ pub(super) struct Retention {
     /// How far faults may have moved clocks apart.
     pub(super) clock_shift: Span,
     /// By group and partition: the times before which its first and its newest commit cannot have been sent.
-    committed_after: SortedMap<(Str, TopicPartition), (Time, Time)>,
+    committed_after: IndexedMap<(Str, TopicPartition), (Time, Time)>,
     /// By group: when each coordinator reported its last commit. One that was replaced may do so after its successor.
-    written: SortedMap<Str, SortedMap<NodeId, Time>>,
+    written: IndexedMap<Str, SortedMap<NodeId, Time>>,
     /// When each broker last became the coordinator of any groups.
     loaded: SortedMap<NodeId, Time>,
     /// By member and partition: the generation and time of its last assignment.
-    assigned: SortedMap<(NodeId, TopicPartition), (i32, Time)>,
+    assigned: IndexedMap<(NodeId, TopicPartition), (i32, Time)>,
 }
 
 impl Retention {

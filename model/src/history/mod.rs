@@ -47,6 +47,8 @@ mod seams;
 mod send_order;
 mod store;
 mod templates;
+#[cfg(test)]
+mod tests;
 mod timestamps;
 mod transactions;
 mod unseen;
@@ -304,7 +306,7 @@ impl History {
         self.operations
     }
 
-    /// All operations at once, which takes about 150 bytes for each.
+    /// All operations at once, which takes about 150 bytes for each. The partitions keep their indices.
     pub fn unpack(&self) -> Excerpt<'_> {
         let partitions = Vec::from_iter((0..self.store.partitions.len() as u32).map(PartitionRef));
         Excerpt::new(self, &partitions, &self.store.entries())

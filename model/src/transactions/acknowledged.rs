@@ -1,7 +1,7 @@
 //! What was acknowledged to producers: the records of a transaction that counts as committed stay committed.
 
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet};
 
 use super::ledger::Ledger;
 
@@ -12,7 +12,7 @@ type Place = (TopicIdPartition, i64);
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Acknowledged {
     /// The records of each producer's present transaction.
-    sent: SortedMap<NodeId, Vec<Place>>,
+    sent: IndexedMap<NodeId, Vec<Place>>,
     /// The records of transactions that count as committed, and whose marker is not in the log yet.
     committed: SortedSet<Place>,
 }
@@ -23,7 +23,7 @@ impl Acknowledged {
         &mut self,
         node: NodeId,
         obs: &ClientObs,
-        ledgers: &SortedMap<TopicIdPartition, Ledger>,
+        ledgers: &IndexedMap<TopicIdPartition, Ledger>,
     ) -> Option<Place> {
         match obs {
             ClientObs::TransactionBegun { .. } => {

@@ -1,6 +1,6 @@
 //! The transactions in the log of one partition's leader.
 
-use tribunal_contract::{NodeId, SortedMap};
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 
 /// A transactional batch or a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -37,6 +37,8 @@ pub(super) struct Ledger {
     written: SortedMap<(i64, i32), Written>,
     /// The open transactions, by producer id.
     open: SortedMap<i64, Open>,
+    /// The first offset and the producer id of each of those.
+    open_by_offset: SortedSet<(i64, i64)>,
     /// The producer epoch, and the coordinator epoch of the last marker, by producer id.
     epochs: SortedMap<i64, (i16, i32)>,
     /// The last offset and the outcome of each batch, by its first offset. `None` while the transaction is open.
@@ -75,6 +77,7 @@ impl Ledger {
         }
         self.leader = Some((node, epoch));
         self.open.clear();
+        self.open_by_offset.clear();
         self.epochs.clear();
         self.outcomes.clear();
         self.ended.clear();
@@ -93,6 +96,9 @@ impl Ledger {
         match written.kind {
             Kind::Records => {
                 let open = self.open.entry(producer_id).or_insert(Open { epoch, batches: Vec::new() });
+                if open.batches.is_empty() {
+                    self.open_by_offset.insert((written.offsets.0, producer_id));
+                }
                 open.epoch = epoch;
                 open.batches.push(written.offsets.0);
                 self.outcomes.insert(written.offsets.0, (written.offsets.1, None));
@@ -106,9 +112,10 @@ impl Ledger {
                         *outcome = Some(committed);
                     }
                 }
-                let first = ended.batches.first().copied();
+                let first = *ended.batches.first()?;
+                self.open_by_offset.remove(&(first, producer_id));
                 self.ended.insert(written.offsets.0, ended.batches);
-                first
+                Some(first)
             }
         }
     }
@@ -183,7 +190,7 @@ impl Ledger {
     /// the two are transactions whose markers are not committed yet: a snapshot of producers does not have these.
     pub(super) fn stable(&self, node: NodeId, high_watermark: i64) -> Option<(i64, i64)> {
         self.leader.filter(|(leader, _)| *leader == node)?;
-        let most = self.all_open().map(|(_, first)| first).fold(high_watermark, i64::min);
+        let most = self.open_by_offset.first().map_or(high_watermark, |(first, _)| high_watermark.min(*first));
         let ending = self.ended.range(high_watermark..).filter_map(|(_, batches)| batches.first().copied());
         Some((ending.fold(most, i64::min), most))
     }

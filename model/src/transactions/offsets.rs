@@ -1,6 +1,6 @@
 //! The offsets that groups commit in transactions.
 
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::{IndexedMap, SortedMap, SortedSet};
 use tribunal_protocol::Str;
 
 /// A group, topic and partition.
@@ -13,9 +13,9 @@ pub(super) struct Offsets {
     /// The offsets of open transactions, by producer id.
     open: SortedMap<i64, Vec<(Place, i64)>>,
     /// The offsets that no committed transaction has, with the producer id.
-    void: SortedMap<Place, SortedMap<i64, i64>>,
+    void: IndexedMap<Place, SortedMap<i64, i64>>,
     /// The committed offsets. All are kept, because the answer to a member may be late.
-    counted: SortedMap<Place, SortedSet<i64>>,
+    counted: IndexedMap<Place, SortedSet<i64>>,
 }
 
 impl Offsets {

@@ -2,13 +2,13 @@
 
 use std::hash::{Hash, Hasher};
 
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, Time};
 use tribunal_protocol::Str;
 
 use crate::{Case, Entity, Property, Truth};
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct StoredStates(SortedMap<i64, OfProducer>);
+pub(super) struct StoredStates(IndexedMap<i64, OfProducer>);
 
 #[derive(Clone, Debug)]
 struct OfProducer {

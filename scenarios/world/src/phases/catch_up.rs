@@ -1,7 +1,7 @@
 //! Keeps a healed cluster running until the workloads' own clients have caught up, and tells the check where each one is.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{IndexedMap, NodeId, Time};
 use tribunal_language::{Consumer, From, Group, Isolation, Partitions, Workload};
 use tribunal_model::recovery::{Behind, Standstill};
 use tribunal_oracles::Images;
@@ -14,7 +14,8 @@ impl Run<'_> {
     /// Waits until every client has caught up with these ends, which the auditor has read, and reports one that stands still.
     pub(super) async fn await_clients(&mut self, ends: &[(TopicIdPartition, i64)], limit: Time) {
         let mut standstill = Standstill::new(self.plan.expect.eventually.consume_within, limit);
-        while let Some(behind) = self.first_behind(ends) {
+        let ends = IndexedMap::from_iter(ends.iter().copied());
+        while let Some(behind) = self.first_behind(&ends) {
             if let Some(violation) = standstill.check(behind, self.recovery()) {
                 return self.extra.push(violation);
             }
@@ -27,7 +28,7 @@ impl Run<'_> {
         }
     }
 
-    fn first_behind(&self, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {
+    fn first_behind(&self, ends: &IndexedMap<TopicIdPartition, i64>) -> Option<Behind> {
         let (mut consumers, mut groups) = (self.nodes.consumers.iter(), self.nodes.groups.iter());
         let reader = self.plan.workloads.iter().find_map(|workload| match workload {
             Workload::Consumer(own) => {
@@ -58,7 +59,12 @@ impl Run<'_> {
         Images::behind(node, broker.image()?, newest, self.plan.expect.eventually.in_sync_within?, &self.names)
     }
 
-    fn consumer_behind(&self, node: NodeId, own: &Consumer, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {
+    fn consumer_behind(
+        &self,
+        node: NodeId,
+        own: &Consumer,
+        ends: &IndexedMap<TopicIdPartition, i64>,
+    ) -> Option<Behind> {
         let (observer, machine) = (self.kernel.observer(), self.kernel.machine(node)?);
         let topic = self.plan.topics.iter().find(|topic| topic.name == own.topic)?;
         // The auditor has not waited for the transactions of a test's applications or of a user's program.
@@ -74,7 +80,7 @@ impl Run<'_> {
             let id = TopicIdPartition { topic: *self.faults.ids.get(own.topic.as_str())?, partition: number as i32 };
             let reading =
                 |node| observer.calls.client(node).and_then(|one| one.reads.get(&id)).copied().unwrap_or_default();
-            let end = ends.iter().find(|(of, _)| *of == id)?.1.min(reading(self.nodes.auditor).next?);
+            let end = reading(self.nodes.auditor).next?.min(*ends.get(&id)?);
             let reading = reading(node);
             // The library's position counts only where it may rightly have passed the last record.
             let may_skip = reading.next.is_none() && own.from != From::Earliest

@@ -65,7 +65,7 @@ impl Run<'_> {
         let at = self.kernel.now().since(self.zero);
         let Some(monitor) = &mut self.monitor else { return };
         let trace = self.output.spool.iter().flatten().map(|spool| spool.events.length()).sum();
-        let operations = self.kernel.observer().checks.history.ops().len() as u64;
+        let operations = self.kernel.observer().checks.history.operations();
         let end = self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration));
         let limit =
             monitor.look(self.plan, at, trace, operations).or_else(|| monitor.forecast(at, end, trace, operations));

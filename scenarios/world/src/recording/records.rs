@@ -6,7 +6,7 @@ use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
-use tribunal_model::{History, Names, Op, OpKind, OtherWait, WaitLog};
+use tribunal_model::{Excerpt, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder};
 
@@ -87,14 +87,14 @@ pub(super) fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (Strin
 
 pub(crate) fn write_history(
     mut lines: tribunal_reports::JsonLines,
-    (history, waits): (&History, &WaitLog),
+    (history, waits): (&Excerpt<'_>, &WaitLog),
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
     let mut clients: SortedMap<NodeId, String> = SortedMap::new();
     let has_secrets = tribunal_reports::secrets::are_known();
     let masked = |text: String| if has_secrets { tribunal_reports::secrets::mask(&text).into_owned() } else { text };
-    let text = |value| history.values().get(value).map(|bytes| masked(String::from_utf8_lossy(bytes).into_owned()));
+    let text = |value| history.values().get(value).map(|bytes| masked(String::from_utf8_lossy(&bytes).into_owned()));
     let mut topics: SortedMap<String, Vec<Uuid>> = SortedMap::new();
     let mut partition_of: SortedMap<(NodeId, u64), String> = SortedMap::new();
     let mut others = waits.others.iter().peekable();
@@ -197,7 +197,7 @@ fn deleted_before(topics: &mut SortedMap<String, Vec<Uuid>>, names: &Names, id: 
 /// consecutive records that a poll returned.
 pub(crate) fn write_operations(
     folder: &RunFolder,
-    (history, waits): (&History, &WaitLog),
+    (history, waits): (&Excerpt<'_>, &WaitLog),
     ends: &SortedMap<NodeId, Time>,
     names: &Names,
     zero: Time,

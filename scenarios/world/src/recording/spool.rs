@@ -81,7 +81,7 @@ impl Spool {
         sinks.extend(self.groups.lines.as_mut().map(JsonLines::sink));
         let length = sinks.iter().map(|sink| sink.length()).sum::<u64>()
             + self.series.length()
-            + contents.history.ops().len() as u64 * HISTORY_LINE;
+            + contents.history.operations() * HISTORY_LINE;
         if contents.may_compress
             && length > MAX_PLAIN
             && std::env::var_os("TRIBUNAL_PLAIN_FILES").is_none_or(|value| value.is_empty() || value == "0")
@@ -109,8 +109,9 @@ impl Spool {
         }
         let unmeasured = WaitLog::default();
         let waits = contents.waits.unwrap_or(&unmeasured);
-        records::write_history(history, (contents.history, waits), names, zero)?;
-        records::write_operations(folder, (contents.history, waits), contents.ends, names, zero)
+        let operations = contents.history.unpack();
+        records::write_history(history, (&operations, waits), names, zero)?;
+        records::write_operations(folder, (&operations, waits), contents.ends, names, zero)
     }
 }
 

@@ -81,6 +81,7 @@ impl Seen {
             faults += 1;
         }
         lines.finish()?;
+        let history = history.unpack();
         let operations =
             history.ops().iter().filter(|op| matches!(op.kind, OpKind::Send { .. } | OpKind::Polled { .. }));
         let verdict = VerdictRecord {
