@@ -1,9 +1,10 @@
 //! compaction-spec: a cleaning removes only what it may, and changes nothing that it keeps.
 
+use std::fmt;
 use std::ops::Range;
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::SortedMap;
+use tribunal_contract::{SortedMap, StableSort};
 use tribunal_model::Property;
 use tribunal_protocol::Bytes;
 use tribunal_records::{BatchHeader, Batches, ControlType, Record};
@@ -21,7 +22,7 @@ pub(crate) struct Cleanings {
     rolls: SortedMap<TopicIdPartition, Rolls>,
 }
 
-/// The log end and the broker's clock whenever a log has got a new segment.
+/// The log end and the broker's clock whenever a log has got a new segment. Those of deleted segments are dropped.
 type Rolls = Vec<(i64, i64)>;
 
 #[derive(Clone)]
@@ -59,6 +60,8 @@ fn entries(segments: &[Bytes]) -> SortedMap<i64, Entry> {
             all.push((record.offset, Entry { header, record, is_committed }));
         }
     }
+    // A map is built fastest from ascending keys.
+    all.stable_sort_by_key(|(offset, _)| *offset);
     all.into_iter().collect()
 }
 
@@ -75,10 +78,11 @@ impl Cleanings {
 
     pub(crate) fn stepped(&mut self, view: &View<'_>, tally: &mut Tally) {
         while let Some(id) = self.rolled.pop() {
-            self.rolls
-                .entry(id)
-                .or_default()
-                .extend(view.replica(id).map(|replica| (replica.log.end_offset(), view.now_ms)));
+            let Some(replica) = view.replica(id) else { continue };
+            let rolls = self.rolls.entry(id).or_default();
+            let deleted = rolls.iter().take_while(|(end, _)| *end <= replica.log.start_offset()).count();
+            rolls.drain(..deleted);
+            rolls.push((replica.log.end_offset(), view.now_ms));
         }
         for (id, offsets) in self.news.drain(..) {
             let Some(replica) = view.replica(id) else { continue };
@@ -112,6 +116,11 @@ impl Cleanings {
     }
 }
 
+/// A key as text. The keys of markers and of internal topics have bytes that are no text.
+fn printable(key: &[u8]) -> String {
+    String::from_utf8_lossy(key).replace(char::is_control, "·")
+}
+
 fn compare(
     view: &View<'_>,
     before: &Before,
@@ -129,8 +138,7 @@ fn compare(
     let is_past =
         |millis: i64| millis <= view.now_ms || view.excuses_age(Property::CompactionSpec, millis - view.now_ms);
     for (offset, Entry { header, record, is_committed }) in all.iter().filter(|(offset, _)| offsets.contains(offset)) {
-        // The keys of markers and of internal topics have bytes that are no text.
-        let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).replace(char::is_control, "·");
+        let key = fmt::from_fn(|f| write!(f, "{:?}", printable(record.key.as_deref().unwrap_or_default())));
         let is_control = header.attributes.is_control();
         if let Some(kept) = after.get(offset) {
             let identity = |of: &BatchHeader| {
@@ -146,7 +154,7 @@ fn compare(
             };
             require!(
                 kept.record == *record && identity(&kept.header) == identity(header),
-                "changes the record or the batch of key {key:?} at offset {offset}"
+                "changes the record or the batch of key {key} at offset {offset}"
             );
             let is_fair = match (horizon(header), horizon(&kept.header)) {
                 (Some(old), Some(new)) => old == new,
@@ -159,7 +167,7 @@ fn compare(
                 }
                 _ => true,
             };
-            require!(is_fair, "gives key {key:?} at offset {offset} a wrong time for its removal");
+            require!(is_fair, "gives key {key} at offset {offset} a wrong time for its removal");
             continue;
         }
         let is_expired = || (is_control || record.value.is_none()) && horizon(header).is_some_and(is_past);
@@ -167,18 +175,18 @@ fn compare(
             && (*is_committed == Some(false) || record.key.is_none() || newest.get(&record.key) > Some(offset));
         require!(
             is_obsolete || is_expired(),
-            "removes key {key:?} at offset {offset}, which is neither replaced, aborted nor an expired tombstone"
+            "removes key {key} at offset {offset}, which is neither replaced, aborted nor an expired tombstone"
         );
         require!(
             min_lag_ms == 0 || is_expired() || is_past(record.timestamp.saturating_add(min_lag_ms)),
-            "removes key {key:?} at offset {offset} after {} ms, and min.compaction.lag.ms is {min_lag_ms}",
+            "removes key {key} at offset {offset} after {} ms, and min.compaction.lag.ms is {min_lag_ms}",
             view.now_ms - record.timestamp
         );
         let older = after
             .range(offsets.start..*offset)
             .take_while(|_| !is_obsolete && !is_control)
             .find(|(_, other)| other.record.key == record.key && other.is_committed == Some(true));
-        require!(older.is_none(), "removes the tombstone of key {key:?} at offset {offset}, and keeps an older value");
+        require!(older.is_none(), "removes the tombstone of key {key} at offset {offset}, and keeps an older value");
     }
     Ok(())
 }

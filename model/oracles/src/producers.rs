@@ -1,39 +1,20 @@
 //! producer-spec: a leader appends, deduplicates or refuses a batch according to the producer's batches in its log.
 
-use std::collections::VecDeque;
+mod written;
 
 use tribunal_common::{Obs, Sequence, TopicIdPartition};
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, Time};
-use tribunal_model::{Property, Seen};
+use tribunal_model::{Property, Seen, Truth};
 use tribunal_protocol::messages::ProduceResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody};
 use tribunal_records::BatchHeader;
 
+use self::written::{Batches, Written};
 use crate::exchange::Exchange;
 use crate::{About, Finding, Tally, View};
 
 /// The batches of a producer that a leader remembers.
 const WINDOW: usize = 5;
-/// The batches of a producer that are kept here. Nothing is predicted about older ones.
-const KEPT: usize = 512;
-
-#[derive(Clone, Copy)]
-struct Written {
-    base: i64,
-    leader_epoch: i32,
-    at: Time,
-    epoch: i16,
-    kind: Kind,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum Kind {
-    /// The first and the last sequence number.
-    Records(i32, i32),
-    Marker {
-        commits: bool,
-    },
-}
 
 #[derive(Debug, PartialEq)]
 enum Fate {
@@ -114,9 +95,8 @@ pub(crate) struct Producers {
 
 #[derive(Clone, Default)]
 struct Partition {
-    /// What any leader has written, by producer, in the order of base offset and leader epoch. The ground truth says which of it
-    /// a broker has.
-    written: IndexedMap<i64, VecDeque<Written>>,
+    /// What any leader has written, by producer.
+    written: IndexedMap<i64, Batches>,
     /// The offset below which any replica has deleted or compacted batches.
     cleaned: i64,
     /// The lowest sequence number of a transaction that a leader has received from a producer since it appended one. No higher
@@ -127,30 +107,13 @@ struct Partition {
 }
 
 impl Partition {
-    /// Notes a producer's batch, unless another replica has reported it.
-    fn add(&mut self, producer: i64, batch: Written) {
-        let all = self.written.entry(producer).or_default();
-        let key = |one: &Written| (one.base, one.leader_epoch);
-        let end = prefix_len(all, |one| key(one) <= key(&batch));
-        if end > 0 && key(&all[end - 1]) == key(&batch) {
+    /// Forgets the batches that every replica has deleted.
+    fn forget_deleted(&mut self, id: TopicIdPartition, truth: &Truth) {
+        let start_of = |broker: &i32| truth.log_starts(id, NodeId(*broker as u32)).map_or(0, |(start, _)| start);
+        let Some(lowest_start) = truth.state(id).and_then(|state| state.replicas.iter().map(start_of).min()) else {
             return;
-        }
-        if all.len() < KEPT {
-            all.insert(end, batch);
-        } else if end > 0 {
-            // The oldest goes first, so that the queue never outgrows the limit.
-            all.pop_front();
-            all.insert(end - 1, batch);
-        }
-    }
-}
-
-/// The number of leading batches for which `is_early` holds. Nearly all questions are about the last few batches, so those are
-/// tried before the binary search.
-fn prefix_len(all: &VecDeque<Written>, is_early: impl Fn(&Written) -> bool) -> usize {
-    match all.iter().rev().take(WINDOW).position(&is_early) {
-        Some(later) => all.len() - later,
-        None => all.partition_point(is_early),
+        };
+        self.written.values_mut().for_each(|batches| batches.forget_below(lowest_start));
     }
 }
 
@@ -186,25 +149,34 @@ impl Producers {
 
     pub(crate) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {
         match *obs {
-            Obs::Appended { log, batch, sequence: Some(sequence) } => {
-                let Sequence { producer, epoch, first, last } = sequence;
+            Obs::Appended { log, batch, sequence: Some(sent) } => {
+                let Sequence { producer, epoch, first, last } = sent;
+                let written = Written {
+                    base: batch.base,
+                    leader_epoch: batch.epoch,
+                    at,
+                    epoch,
+                    sequence: (first, last),
+                    marker: None,
+                };
                 let partition = self.partitions.entry(log).or_default();
-                let kind = Kind::Records(first, last);
-                partition.add(producer, Written { base: batch.base, leader_epoch: batch.epoch, at, epoch, kind });
+                partition.written.entry(producer).or_default().add(written);
                 if truth.leads(log, node) {
                     partition.lowest.remove(&(node, producer));
-                    self.appended.push((log, batch.base, sequence));
+                    self.appended.push((log, batch.base, sent));
                 }
             }
             Obs::TransactionMarked {
                 partition, producer: (producer, epoch), committed, offset, leader_epoch, ..
             } => {
-                let kind = Kind::Marker { commits: committed };
-                self.partition_mut(partition).add(producer, Written { base: offset, leader_epoch, at, epoch, kind });
+                let written =
+                    Written { base: offset, leader_epoch, at, epoch, sequence: (-1, -1), marker: Some(committed) };
+                self.partition_mut(partition).written.entry(producer).or_default().add(written);
             }
             Obs::LogCleaned { log, to: below, .. } | Obs::LogStart { log, start: below, .. } => {
                 let partition = self.partition_mut(log);
                 partition.cleaned = partition.cleaned.max(below);
+                partition.forget_deleted(log, truth);
             }
             Obs::LogOpened { log, .. } | Obs::Truncated { log, .. } => {
                 self.partition_mut(log).rebuilt.insert(node, at);
@@ -223,7 +195,7 @@ impl Producers {
     }
 
     /// What any leader of a partition has written for a producer.
-    fn written(&self, id: TopicIdPartition, producer: i64) -> Option<&VecDeque<Written>> {
+    fn written(&self, id: TopicIdPartition, producer: i64) -> Option<&Batches> {
         self.partitions.get(&id)?.written.get(&producer)
     }
 
@@ -236,15 +208,8 @@ impl Producers {
         from: i64,
         below: i64,
     ) -> impl DoubleEndedIterator<Item = &Written> {
-        let in_range = self.written(id, producer).map(|all| {
-            let end = prefix_len(all, |one| one.base < below);
-            let start = if from > 0 { prefix_len(all, |one| one.base < from) } else { 0 };
-            all.range(start.min(end)..end)
-        });
-        in_range
-            .into_iter()
-            .flatten()
-            .filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
+        let written = self.written(id, producer).map(|batches| batches.between(from, below));
+        written.into_iter().flatten().filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
     }
 
     /// Whether the transaction of the batch at `base` has committed.
@@ -257,7 +222,7 @@ impl Producers {
     ) -> Option<bool> {
         let mut held = self.held(view, id, producer, base, i64::MAX);
         held.next().filter(|first| first.base == base)?;
-        held.find_map(|one| if let Kind::Marker { commits } = one.kind { Some(commits) } else { None })
+        held.find_map(|one| one.marker)
     }
 
     /// The milliseconds for which no leader may forget a producer yet.
@@ -288,10 +253,9 @@ impl Producers {
             return Some(Fate::Fenced);
         }
         let mut due = 0;
-        let batches = newest_first
-            .take_while(|one| one.epoch == batch.epoch)
-            .filter_map(|one| if let Kind::Records(first, last) = one.kind { Some((one, first, last)) } else { None });
-        for (age, (one, first, last)) in batches.take(WINDOW).enumerate() {
+        let batches = newest_first.take_while(|one| one.epoch == batch.epoch).filter(|one| one.marker.is_none());
+        for (age, one) in batches.take(WINDOW).enumerate() {
+            let (first, last) = one.sequence;
             if one.base < partition.cleaned {
                 return None;
             }
@@ -346,7 +310,7 @@ impl Producers {
     /// Checks that the leader has an idempotent batch at the offset that it has acknowledged.
     fn check_stored(&self, view: &View<'_>, sent: &SentBatch, base: i64) -> Finding {
         let Sequence { producer, epoch, first, last } = sent.sequence;
-        let is_sent_batch = |one: &Written| one.epoch == epoch && one.kind == Kind::Records(first, last);
+        let is_sent_batch = |one: &Written| one.marker.is_none() && one.epoch == epoch && one.sequence == (first, last);
         require!(
             !sent.is_idempotent
                 || self.held(view, sent.id, producer, base, base + 1).any(is_sent_batch)
@@ -377,7 +341,7 @@ impl Producers {
             error.name(),
             self.fate(view, id, batch, i64::MAX).map_or_else(String::new, Fate::text)
         );
-        let is_complete = self.cleaned(id) == 0 && self.written(id, batch.producer).is_none_or(|all| all.len() < KEPT);
+        let is_complete = self.cleaned(id) == 0 && !self.written(id, batch.producer).is_some_and(Batches::is_full);
         let is_unknown = newest().next().is_none() && is_complete;
         require!(
             !is_unknown || is_transactional || view.excuses_disk(Property::ProducerSpec),
@@ -395,20 +359,4 @@ fn check_acks(acks: i16, sent: &SentBatch, base: i64, high_watermark: i64) -> Fi
         "acknowledges offset {base} with acks=all at high watermark {high_watermark}"
     );
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_newest_batches_are_kept_once_and_in_order() {
-        let mut partition = Partition::default();
-        let newest = KEPT as i64 + 10;
-        let reported = (0..=newest).filter(|base| *base != 100).chain([newest, 100, 100, 3]);
-        for base in reported {
-            partition.add(7, Written { base, leader_epoch: 0, at: Time(0), epoch: 0, kind: Kind::Records(0, 0) });
-        }
-        assert!(partition.written[&7].iter().map(|one| one.base).eq(11..=newest));
-    }
 }
