@@ -32,6 +32,12 @@ pub trait Judge<M: Machine> {
     /// Receives an observation that a machine made with `Effects::observe`, in the middle of its step.
     fn observe(&mut self, at: Time, node: NodeId, observation: &M::Obs);
 
+    /// Called before each [`Judge::observe`], with the number of the observation's event in the trace.
+    #[inline]
+    fn before_observation(&mut self, event: u64) {
+        let _ = event;
+    }
+
     /// Receives a machine's `Effects::mark`.
     fn mark(&mut self, site: u8) {
         let _ = site;

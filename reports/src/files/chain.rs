@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 /// A step of the chain that led to a violation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChainStep {
-    /// The number of the event in the trace ([`tribunal_sim::trace::TraceEvent::seq`]).
+    /// The number of the event in the trace ([`tribunal_sim::trace::TraceEvent::seq`]). A long run keeps few events, and gives
+    /// the number of the nearest one that it has kept.
     pub event: u64,
     /// Simulated seconds since the workload's zero.
     pub time_s: f64,
@@ -15,7 +16,8 @@ pub struct ChainStep {
     pub kind: String,
     /// The step as a predicate to the node's name: `becomes leader with log end offset 515`.
     pub text: String,
-    /// Whether the previous step of the chain happens before this one. Otherwise the two are concurrent.
+    /// Whether the previous step of the chain is known to happen before this one. That is looked up only for the first
+    /// violations of each property, and only in a recorded trace.
     pub follows: bool,
 }
 

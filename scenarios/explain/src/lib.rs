@@ -34,4 +34,4 @@ mod topics;
 
 pub use self::finished_run::FinishedRun;
 pub use self::harm::{Harm, LOSSES, SKIPS};
-pub use self::steps::saturation_note;
+pub use self::steps::{is_told_from_record, saturation_note};

@@ -27,38 +27,11 @@ impl World for KernelWorld {
 pub struct KernelWithExtras<'e>(pub &'e Extras);
 
 impl World for KernelWithExtras<'_> {
-    /// Admits a plan, and runs its phases. A failed run whose trace went into its folder on the way is run a second time,
-    /// with the trace in memory, for the causal chains.
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         refuse_what_needs_processes(plan)?;
-        let run = phases::Run::new(plan, how, self.0, None);
-        // `finish` consumes the run, and sets this cell if the trace was too long to stay in memory.
-        let needs_second_run = run.output.needs_second_run.clone();
-        let trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
-        let lacks_chains = needs_second_run.get() && !trial.violations.is_empty();
-        match how.folder {
-            Some(folder) if lacks_chains => self.with_causal_chains(trial, plan, how, folder),
-            _ => Ok(trial),
-        }
-    }
-}
-
-impl KernelWithExtras<'_> {
-    /// Runs a plan again without a folder, so that it keeps its whole trace in memory and finds the causal chains.
-    /// If it is the same run, its violations and its answer replace those of `trial`, also in the folder.
-    fn with_causal_chains(
-        &self,
-        trial: Trial,
-        plan: &Plan,
-        how: &How<'_>,
-        folder: &RunFolder,
-    ) -> Result<Trial, ReportError> {
-        let again = self.run(plan, &How { folder: None, explain: true, answer: true, ..*how })?;
-        if again.trace_hash != trial.trace_hash {
-            return Ok(trial);
-        }
-        folder.write_answer(&again.answer)?;
-        Ok(Trial { violations: again.violations, answer: again.answer, ..trial })
+        let mut run = phases::Run::new(plan, how, self.0, None);
+        run.allow_rerun(how, self.0);
+        complete(run.finish(&mut |_| Ok(how.folder.cloned())))
     }
 }
 

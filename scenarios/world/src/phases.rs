@@ -17,6 +17,7 @@ mod outcomes;
 mod parts;
 mod processes;
 mod real;
+mod repeat;
 mod replication;
 mod run_events;
 mod served;
@@ -78,7 +79,7 @@ pub(super) struct Run<'p> {
     test: parts::TestApps,
     ending: parts::Ending,
     looks: parts::Looks,
-    pub(super) output: parts::Output,
+    output: parts::Output,
     outboxes: Vec<(NodeId, Rc<OutboxApp>)>,
     topics: TopicIds,
     names: Names,
@@ -107,10 +108,15 @@ impl<'p> Run<'p> {
             run.end_program().await;
             return run.conclude(folder).await;
         }
+        self.run_workload().await;
+        self.conclude(folder).await
+    }
+
+    /// Runs the phases from the start of the workload to the end of the final reads.
+    async fn run_workload(&mut self) {
         self.safety().await;
         self.liveness().await;
         self.await_retention().await;
-        self.conclude(folder).await
     }
 
     /// Makes a run inconclusive that has a `process` fault and no simulated processes.
@@ -209,7 +215,11 @@ impl<'p> Run<'p> {
                     if self.looks.next_look.is_some_and(|look| look <= until) {
                         self.looks.next_look = Some(until + LOOK);
                         self.look();
-                        self.spill();
+                        if self.output.window.is_some() {
+                            self.drop_before_window();
+                        } else {
+                            self.spill();
+                        }
                         self.watch_resources();
                     }
                     if until >= limit || self.is_cut_short() {

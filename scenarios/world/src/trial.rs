@@ -31,6 +31,8 @@ pub struct How<'a> {
     pub folder: Option<&'a RunFolder>,
     /// Whether to explain violations also without a folder: [`Violation::chain`].
     pub explain: bool,
+    /// Whether to give violations their signatures, and short chains, without recording the run.
+    pub signatures: bool,
     /// Whether to check each step of the replicas against the abstract model of replication.
     pub refinement: bool,
     /// Whether to collect marks of behaviour: [`Trial::marks`].
@@ -44,6 +46,13 @@ pub struct How<'a> {
     /// The early end of the run, counted from the workload's zero. A run that ends early is judged by its invariants
     /// only.
     pub until: Option<Span>,
+}
+
+impl How<'_> {
+    /// Whether the run keeps the few events from which it can explain its violations without a trace.
+    pub(crate) fn wants_landmarks(&self) -> bool {
+        self.folder.is_some() || self.explain || self.signatures
+    }
 }
 
 /// The violation that ends a run. Violations that the plan expects or allows do not count.

@@ -151,6 +151,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
 
     /// Adds to the trace what a process outside the kernel has observed for `node`, and shows it to the judge.
     pub fn report(&mut self, node: NodeId, observation: &M::Obs) {
+        self.judge.before_observation(self.world.tracer.next_number());
         self.world.tracer.emit(
             self.world.now,
             node,

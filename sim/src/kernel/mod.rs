@@ -450,6 +450,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.trace()
     }
 
+    /// The starts, stops and faults so far, whether or not the trace is recorded.
+    pub const fn landmarks(&self) -> &Trace {
+        self.world.tracer.landmarks()
+    }
+
     /// Drops the events of the trace so far. Its labels and its hash go on.
     pub fn clear_trace(&mut self) {
         self.world.tracer.clear();

@@ -105,10 +105,9 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         if self.stop.is_some() || nodes.into_iter().flatten().any(|node| node.index() >= self.machines.len()) {
             return false;
         }
-        let label = self.world.tracer.label(|| fault.label());
         let node = nodes[0].unwrap_or(TraceEvent::NO_NODE);
         let digest = stable_hash(&fault);
-        self.world.tracer.emit(self.world.now, node, TraceKind::Fault { label, digest });
+        self.world.tracer.fault(self.world.now, node, fault.label(), digest);
         self.troubles.note(&fault, self.world.now);
         self.world.external.iter_mut().for_each(|external| external.note(&fault));
         self.world.net.faults_of_hosts.iter_mut().for_each(|all| all.push(fault));

@@ -183,6 +183,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
             return;
         }
         self.observed = true;
+        self.judge.before_observation(self.world.tracer.next_number());
         self.world.tracer.emit(self.world.now, self.node, TraceKind::Observed { digest: observation.digest() });
         self.judge.observe(Time(self.world.now), self.node, &observation);
     }

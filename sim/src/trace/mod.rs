@@ -198,11 +198,13 @@ pub(crate) struct Tracer {
     rolling: Rolling,
     seq: u64,
     record: Option<Box<Trace>>,
+    /// The starts, stops and faults, which are so few that every run keeps them.
+    landmarks: Trace,
 }
 
 impl Tracer {
     pub(crate) fn new(record: bool) -> Tracer {
-        Tracer { rolling: Rolling::START, seq: 0, record: record.then(Box::default) }
+        Tracer { rolling: Rolling::START, seq: 0, record: record.then(Box::default), landmarks: Trace::default() }
     }
 
     #[inline]
@@ -210,9 +212,30 @@ impl Tracer {
         let event = TraceEvent { at: Time(at), seq: self.seq, node, kind };
         self.seq += 1;
         self.rolling.take(&event);
+        if matches!(kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost | TraceKind::Started { .. }) {
+            self.landmarks.events.push(event);
+        }
         if let Some(trace) = &mut self.record {
             trace.events.push(event);
         }
+    }
+
+    /// Emits the event of a fault with this name.
+    pub(crate) fn fault(&mut self, at: u64, node: NodeId, name: &'static str, digest: u64) {
+        let kind = TraceKind::Fault { label: self.landmarks.label(name), digest };
+        self.landmarks.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
+        let label = self.label(|| name);
+        self.emit(at, node, TraceKind::Fault { label, digest });
+    }
+
+    /// The number that the next event gets.
+    #[inline]
+    pub(crate) const fn next_number(&self) -> u64 {
+        self.seq
+    }
+
+    pub(crate) const fn landmarks(&self) -> &Trace {
+        &self.landmarks
     }
 
     /// Notes a sent message while recording. `message` gives its label and its length.

@@ -1,11 +1,12 @@
 //! The happens-before graph of a trace.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 
 use petgraph::Direction;
 use petgraph::algo::astar;
 use petgraph::graph::{DiGraph, NodeIndex};
-use petgraph::visit::{Dfs, EdgeRef, Reversed};
+use petgraph::visit::{EdgeRef, Reversed};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
@@ -64,11 +65,25 @@ impl CausalGraph {
         if event >= self.len() {
             return Vec::new();
         }
-        let reversed = Reversed(&self.graph);
-        let mut search = Dfs::new(reversed, NodeIndex::new(event));
-        let mut cone: Vec<usize> = std::iter::from_fn(|| search.next(reversed)).map(NodeIndex::index).collect();
-        cone.sort_unstable();
-        cone
+        let is_cause = self.causes_within(0..=event);
+        (0..=event).filter(|index| is_cause[*index]).collect()
+    }
+
+    /// For each event of a range, whether it happens before the range's last event or is that event.
+    pub(super) fn causes_within(&self, range: RangeInclusive<usize>) -> Vec<bool> {
+        let (first, last) = range.into_inner();
+        let mut is_cause = vec![false; last - first + 1];
+        is_cause[last - first] = true;
+        // A cause has a lower index than its effect, so one pass backwards finds all of them.
+        for event in (first..=last).rev() {
+            if !is_cause[event - first] {
+                continue;
+            }
+            for (cause, _) in self.causes(event).filter(|(cause, _)| *cause >= first) {
+                is_cause[cause - first] = true;
+            }
+        }
+        is_cause
     }
 
     /// The immediate causes of an event, each with its reason.
@@ -108,7 +123,7 @@ impl CausalGraph {
 
     /// Whether `first` happens before `second`. If not, they are concurrent or in the opposite order.
     pub(crate) fn happens_before(&self, first: usize, second: usize) -> bool {
-        first < second && self.cone(second).binary_search(&first).is_ok()
+        first < second && self.causes_within(first..=second)[0]
     }
 }
 

@@ -5,9 +5,11 @@
 //! elections with their log end offsets.
 
 mod graph;
+mod notable;
 mod story;
 
 pub use graph::{CausalGraph, Cause};
-pub use story::{Question, Story};
+pub use notable::step_kind;
+pub use story::{Past, Question, Story, Telling};
 
 pub use crate::files::chain::ChainStep;

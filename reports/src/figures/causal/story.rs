@@ -1,11 +1,13 @@
 //! The few steps of a violation's cone that explain it.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, StableSort, Time};
 use tribunal_sim::trace::{Trace, TraceKind};
 
 use super::graph::{CausalGraph, index_of};
+use super::notable::{Notable, NotableEvents};
 use crate::files::chain::ChainStep;
 use crate::files::observations::ObservationRecord;
 
@@ -26,11 +28,47 @@ pub struct Question<'q> {
     pub until_s: f64,
 }
 
+/// What a story says about a violation.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Telling {
+    /// The steps that lead to the violation and concern its partition, by time: acknowledgements, crashes, elections with
+    /// their log end offsets, and last the act that broke the promise. A long chain keeps only its evidence and its first
+    /// and last steps.
+    pub chain: Vec<ChainStep>,
+    /// The last changes of the log before the violation. It has no numbers or names, so that failures of one cause have one tuple.
+    pub tuple: Vec<String>,
+}
+
+/// The events of a story that may have led to a violation.
+#[derive(Clone, Debug)]
+pub enum Past {
+    /// Every event, because the violation was seen at none.
+    Everything,
+    /// The events up to this index of the trace, whether or not a message connects them with it.
+    Until(usize),
+    /// For each event up to the violation, whether it happens before the violation.
+    Cone(Vec<bool>),
+}
+
+impl Past {
+    fn contains(&self, index: usize) -> bool {
+        match self {
+            Past::Everything => true,
+            Past::Until(last) => index <= *last,
+            Past::Cone(is_cause) => is_cause.get(index) == Some(&true),
+        }
+    }
+}
+
 /// A recorded run: its trace, its happens-before graph and its observations.
 #[derive(Debug)]
 pub struct Story<'t> {
     trace: &'t Trace,
-    graph: CausalGraph,
+    /// Whether the trace has every event from the start of the run.
+    is_whole: bool,
+    /// Built when it is first needed, which for a trace without messages is never.
+    graph: OnceCell<CausalGraph>,
+    notable: NotableEvents<'t>,
     observations: &'t [ObservationRecord],
     /// The virtual time of the workload's zero, in nanoseconds.
     zero: u64,
@@ -54,7 +92,14 @@ impl<'t> Story<'t> {
     /// The story of a run. `observations` are in the order of their events; `zero` is the workload's zero, in
     /// nanoseconds of virtual time.
     pub fn new(trace: &'t Trace, observations: &'t [ObservationRecord], zero: u64) -> Story<'t> {
-        Story { trace, graph: CausalGraph::new(trace), observations, zero, names: Vec::new() }
+        let notable = NotableEvents::of(trace, observations);
+        Story { trace, is_whole: true, graph: OnceCell::new(), notable, observations, zero, names: Vec::new() }
+    }
+
+    /// Says that the trace lacks events. A step whose event is missing then gets the number of the nearest one.
+    #[must_use]
+    pub fn with_gaps(self) -> Story<'t> {
+        Story { is_whole: false, ..self }
     }
 
     /// Names the nodes, by id.
@@ -63,9 +108,21 @@ impl<'t> Story<'t> {
         Story { names, ..self }
     }
 
-    /// The happens-before graph.
-    pub fn graph(&self) -> &CausalGraph {
-        &self.graph
+    fn graph(&self) -> &CausalGraph {
+        self.graph.get_or_init(|| CausalGraph::new(self.trace))
+    }
+
+    /// The events that happen before the event with this number. It takes a pass over the trace.
+    pub fn cone(&self, event: Option<u64>) -> Past {
+        match self.earlier_events(event) {
+            Past::Until(last) => Past::Cone(self.graph().causes_within(0..=last)),
+            other => other,
+        }
+    }
+
+    /// The events that the trace has up to the event with this number.
+    pub fn earlier_events(&self, event: Option<u64>) -> Past {
+        event.and_then(|event| self.index_of(event)).map_or(Past::Everything, Past::Until)
     }
 
     /// The number of the first observation of a node at a time in nanoseconds of virtual time. Without one, that of the last
@@ -74,12 +131,20 @@ impl<'t> Story<'t> {
         let from = self.trace.events.partition_point(|event| event.at.0 < at);
         let mut there = self.trace.events[from..].iter().take_while(|event| event.at.0 == at);
         let observed = there.find(|event| event.node == node && matches!(event.kind, TraceKind::Observed { .. }));
+        if observed.is_none() && !self.is_whole {
+            return self.nearest_event(from);
+        }
         let before = || self.trace.events[..from].iter().rfind(|event| event.node == node && event.kind.is_event());
         observed.or_else(before).map(|event| event.seq)
     }
 
+    /// The number of the event before an index of the trace, or that of the trace's first event.
+    fn nearest_event(&self, index: usize) -> Option<u64> {
+        self.trace.events.get(index.saturating_sub(1)).map(|event| event.seq)
+    }
+
     /// The index in the trace of the event with that number.
-    pub fn index_of(&self, event: u64) -> Option<usize> {
+    fn index_of(&self, event: u64) -> Option<usize> {
         index_of(self.trace, event)
     }
 
@@ -89,69 +154,59 @@ impl<'t> Story<'t> {
         let is_cause = |kind: TraceKind| kind.is_event() && !matches!(kind, TraceKind::Observed { .. });
         let index = self.trace.events[..self.index_of(event)?].iter().rposition(|event| is_cause(event.kind))?;
         let TraceKind::Delivered { conn, label, .. } = self.trace.events[index].kind else { return None };
-        let sent = &self.trace.events[self.graph.sent_at(index)?];
+        let sent = &self.trace.events[self.graph().sent_at(index)?];
         let api = self.trace.labels.get(usize::from(label))?;
         (sent.node == conn.initiator).then(|| (api.as_str(), sent.node, self.seconds(sent.at.0)))
     }
 
-    /// The steps that lead to the violation and concern its partition, by time: acknowledgements, crashes, elections with
-    /// their log end offsets, and last the act that broke the promise. A long chain keeps only its evidence and its first
-    /// and last steps.
-    pub fn chain(&self, question: &Question<'_>) -> Vec<ChainStep> {
-        let mut steps = self.steps(question);
-        focus_on_evidence(&mut steps, question);
-        for given in &question.evidence {
-            if !steps.iter().any(|step| tells(step, given)) {
-                let index = steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s);
-                steps.insert(index, given.clone());
-            }
-        }
-        if let Some(anchor) = &question.anchor {
-            let index = steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE);
-            steps.insert(index, anchor.clone());
-        }
-        let mut steps = shortened(steps, &question.evidence);
-        self.connect(&mut steps);
-        steps
+    /// The chain and the tuple of a violation, from the events of its `past`.
+    pub fn tell(&self, question: &Question<'_>, past: &Past) -> Telling {
+        let steps = self.steps(question, past);
+        Telling { tuple: self.tuple(&steps, question), chain: chain(steps, question) }
     }
 
     /// Adds steps to a chain. One that says more about a step of the chain replaces it.
-    pub fn insert(&self, chain: &mut Vec<ChainStep>, steps: impl IntoIterator<Item = ChainStep>) {
+    pub fn insert(chain: &mut Vec<ChainStep>, steps: impl IntoIterator<Item = ChainStep>) {
         for step in steps {
             chain.retain(|known| !tells(&step, known));
             chain.insert(chain.partition_point(|known| known.time_s < step.time_s), step);
         }
-        self.connect(chain);
     }
 
-    /// For each node, the time of its last event that happens before this one.
-    pub fn last_causes(&self, event: u64) -> BTreeMap<NodeId, Time> {
-        let cone = self.index_of(event).into_iter().flat_map(|index| self.graph.cone(index));
+    /// For each node, the time of its last event in a cone. `None` for a past that is no cone.
+    pub fn last_causes(&self, past: &Past) -> Option<BTreeMap<NodeId, Time>> {
+        let Past::Cone(is_cause) = past else { return None };
         let mut last = BTreeMap::new();
-        last.extend(cone.map(|index| (self.trace.events[index].node, self.trace.events[index].at)));
-        last
+        for (event, _) in self.trace.events.iter().zip(is_cause).filter(|(_, is_cause)| **is_cause) {
+            last.insert(event.node, event.at);
+        }
+        Some(last)
     }
 
     /// The number of the first event of a node from a time on.
     pub fn step_at(&self, at: Time, node: NodeId) -> Option<u64> {
-        let later = &self.trace.events[self.trace.events.partition_point(|event| event.at < at)..];
+        let from = self.trace.events.partition_point(|event| event.at < at);
+        if !self.is_whole {
+            return self.nearest_event(from);
+        }
+        let later = &self.trace.events[from..];
         later.iter().find(|event| event.node == node && event.kind.is_event()).map(|event| event.seq)
     }
 
-    fn connect(&self, steps: &mut [ChainStep]) {
+    /// Marks each step of a chain that the previous step happens before.
+    pub fn connect(&self, steps: &mut [ChainStep]) {
         let places: Vec<Option<usize>> = steps.iter().map(|step| self.index_of(step.event)).collect();
         for (n, step) in steps.iter_mut().enumerate().skip(1) {
-            step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph.happens_before(a, b));
+            step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph().happens_before(a, b));
         }
     }
 
     /// The last changes of the log before the violation, on the node at which it was seen or, without a node, on any:
-    /// at most two different kinds of steps, the latest last. The tuple has no numbers or names, so that failures of
-    /// one cause have one tuple.
-    pub fn tuple(&self, question: &Question<'_>) -> Vec<String> {
+    /// at most two different kinds of steps, the latest last.
+    fn tuple(&self, steps: &[ChainStep], question: &Question<'_>) -> Vec<String> {
         let mut kinds: Vec<String> = Vec::new();
         let name = question.node.map(|node| self.name(NodeId(node)));
-        for step in self.steps(question).iter().rev() {
+        for step in steps.iter().rev() {
             let ours = name.as_ref().is_none_or(|name| *name == step.node);
             let telling = TELLING.contains(&step.kind.as_str());
             if ours && telling && !kinds.contains(&step.kind) {
@@ -165,34 +220,17 @@ impl<'t> Story<'t> {
         kinds
     }
 
-    /// Every step of the chain, before it is shortened: the notable events between the question's anchor and its end that happen
-    /// before its event. A question without an event gets all notable events of that time.
-    fn steps(&self, question: &Question<'_>) -> Vec<ChainStep> {
-        let target = question.event.and_then(|event| self.index_of(event));
-        let cone = target.map(|target| self.graph.cone(target));
-        let in_cone = |index: usize| cone.as_ref().is_none_or(|cone| cone.binary_search(&index).is_ok());
+    /// Every step of the chain, before it is shortened: the notable events of the `past` between the question's anchor and its end.
+    fn steps(&self, question: &Question<'_>, past: &Past) -> Vec<ChainStep> {
         // The question's times may be rounded, so the chain begins a little earlier and ends a little later.
         let since_s = question.anchor.as_ref().map_or(0.0, |anchor| anchor.time_s) - ROUNDING_S;
         let until_s = question.until_s + ROUNDING_S;
         let mut steps: Vec<ChainStep> = Vec::new();
-        let mut records = self.observations.iter().peekable();
-        for (index, event) in self.trace.events.iter().enumerate() {
-            if !event.kind.is_event() {
-                continue;
-            }
-            let description = match event.kind {
-                TraceKind::Observed { .. } => {
-                    // The records are in the order of events, so those of earlier events are no longer needed.
-                    while records.next_if(|record| record.event < event.seq).is_some() {}
-                    let record = records.next_if(|record| record.event == event.seq);
-                    record.and_then(|record| told_for_question(record, question))
-                }
-                kind => told_by_trace(kind, self.trace),
-            };
-            let Some((kind, text)) = description else { continue };
+        for Notable { index, kind, text } in self.candidates(question) {
+            let event = &self.trace.events[index];
             let time_s = self.seconds(event.at.0);
             let is_in_time = since_s <= time_s && time_s <= until_s;
-            if !is_in_time || !in_cone(index) {
+            if !is_in_time || !past.contains(index) {
                 continue;
             }
             // One acknowledgement is enough: the last one before the first fault.
@@ -205,12 +243,32 @@ impl<'t> Story<'t> {
             let node = self.name(event.node);
             // A broker that reads the metadata log learns the same several times, and a link is cut for each direction.
             let mut at_once = steps.iter().rev().take_while(|step| time_s - step.time_s < AT_ONCE);
-            if at_once.any(|step| step.node == node && step.text == text) {
+            if at_once.any(|step| step.text == text && step.node == node) {
                 continue;
             }
-            steps.push(ChainStep { event: event.seq, time_s, node, kind: kind.to_owned(), text, follows: false });
+            let (kind, text) = (kind.to_owned(), text.to_owned());
+            steps.push(ChainStep { event: event.seq, time_s, node, kind, text, follows: false });
         }
         steps
+    }
+
+    /// The notable events of a question's partition in the order of the trace, with the act that broke the promise, whatever its kind.
+    fn candidates(&self, question: &Question<'_>) -> Vec<Notable<'t>> {
+        let mut events = self.notable.about(question.partition);
+        if let Some(act) = self.violating_act(question)
+            && events.iter().all(|event| event.index != act.index)
+        {
+            events.push(act);
+        }
+        events.stable_sort_by_key(|event| event.index);
+        events
+    }
+
+    /// The observation at which the violation of a question was seen.
+    fn violating_act(&self, question: &Question<'_>) -> Option<Notable<'t>> {
+        let event = question.event?;
+        let place = self.observations.binary_search_by_key(&event, |record| record.event).ok()?;
+        Some(Notable { index: self.index_of(event)?, kind: "act", text: &self.observations[place].text })
     }
 
     fn seconds(&self, at: u64) -> f64 {
@@ -224,6 +282,22 @@ impl<'t> Story<'t> {
         let observed = || self.observations.iter().find(|record| record.node == node.0).map(|record| &record.name);
         self.names.get(node.0 as usize).or_else(observed).cloned().unwrap_or_else(|| format!("b{}", node.0))
     }
+}
+
+/// Turns all steps of a question into its chain, which has the question's anchor and evidence, and is short.
+fn chain(mut steps: Vec<ChainStep>, question: &Question<'_>) -> Vec<ChainStep> {
+        focus_on_evidence(&mut steps, question);
+        for given in &question.evidence {
+            if !steps.iter().any(|step| tells(step, given)) {
+                let index = steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s);
+                steps.insert(index, given.clone());
+            }
+        }
+        if let Some(anchor) = &question.anchor {
+            let index = steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE);
+            steps.insert(index, anchor.clone());
+        }
+shortened(steps, &question.evidence)
 }
 
 /// Removes the steps that would distract from a question's evidence. Without evidence, all steps stay.
@@ -271,64 +345,6 @@ const TELLING: [&str; 8] =
 /// The kinds of steps that each partition has on its own.
 const OF_A_PARTITION: [&str; 4] = ["elected", "isr-expanded", "isr-shrunk", "truncated"];
 
-/// Whether an observation concerns the partition at stake, or no partition.
-fn about(record: &ObservationRecord, partition: Option<&str>) -> bool {
-    match (&record.partition, partition) {
-        (Some(of), Some(asked)) => of == asked,
-        (Some(_), None) | (None, _) => true,
-    }
-}
 
-/// The kind and text of an observation as a step of a question's chain. `None` if the observation does not belong there.
-fn told_for_question(record: &ObservationRecord, question: &Question<'_>) -> Option<(&'static str, String)> {
-    if about(record, question.partition)
-        && let Some(told) = told_by_observation(record)
-    {
-        return Some(told);
-    }
-    // The chain ends with the act that broke the promise, whatever its kind.
-    let is_violating_act = question.event == Some(record.event);
-    is_violating_act.then(|| ("act", record.text.clone()))
-}
 
-fn told_by_observation(record: &ObservationRecord) -> Option<(&'static str, String)> {
-    let kind = match record.observation.as_str() {
-        "controller-active" => "controller",
-        "follower-truncated" => "truncated",
-        "isr-expanded" => "isr-expanded",
-        "isr-shrunk" => "isr-shrunk",
-        "leader-elected" => "elected",
-        "log-dir-offline" => "offline",
-        "quorum-leader-elected" => "quorum-elected",
-        "record-acknowledged" => "acknowledged",
-        "snapshot-installed" => "snapshot",
-        "unclean-leader-elected" => "unclean",
-        "vote-granted" => "voted",
-        _ => return None,
-    };
-    Some((kind, record.text.clone()))
-}
 
-fn told_by_trace(kind: TraceKind, trace: &Trace) -> Option<(&'static str, String)> {
-    let (kind, text) = match kind {
-        TraceKind::Crashed => ("crashed", "crashes".to_owned()),
-        TraceKind::Halted => ("halted", "stops".to_owned()),
-        TraceKind::PowerLost => ("power-lost", "loses power".to_owned()),
-        TraceKind::Started { incarnation } if incarnation > 0 => ("restarted", "starts again".to_owned()),
-        TraceKind::Fault { label, .. } => {
-            let label = trace.labels.get(usize::from(label)).map_or("", String::as_str);
-            match label {
-                // The trace has both ends of each link, also those on the side of the majority.
-                "Partition" => ("cut-off", "loses a network link".to_owned()),
-                "Pause" => ("paused", "pauses".to_owned()),
-                "Reset" => ("reset", "has its connections reset".to_owned()),
-                // A snapshot and the end of a fault do no harm, so neither is a step.
-                "DiskHeal" | "DiskSnapshot" => return None,
-                label if label.starts_with("Disk") => ("disk", "has a disk fault".to_owned()),
-                _ => return None,
-            }
-        }
-        _ => return None,
-    };
-    Some((kind, text))
-}

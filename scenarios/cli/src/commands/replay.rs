@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_reports::{ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder, RunRecord};
 use tribunal_sim::trace::Trace;
 use tribunal_world::LogSource;
 use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
@@ -114,7 +114,7 @@ fn with_shown_output(world: &DeterministicWorld, args: &ReplayArgs) -> Determini
     })
 }
 
-/// Replays a run with `--until` or `--log`. That usually takes a first run, which yields the trace.
+/// Replays a run with `--until` or `--log`. A first run yields the trace, if the logs or the time of an event must be read from it.
 fn with_until_or_logs(
     args: &ReplayArgs,
     mut request: RunRequest,
@@ -122,18 +122,13 @@ fn with_until_or_logs(
     world: &dyn World,
     deterministic: Option<&DeterministicWorld>,
 ) -> Exit {
-    // A run of broker processes is slow, so it has a first run only to find the time of an event.
-    let stops_at_event = matches!(args.until, Some(Until::Event(_)));
-    if let Some(deterministic) = deterministic
-        && deterministic.brokers().is_some()
-        && !stops_at_event
-    {
+    if !needs_trace(args, deterministic) {
         if let Some(Until::After(span)) = args.until {
             // A part of a run has another trace hash than the whole run.
             request.recorded = None;
             options.until = Some(span.max(Span(1)));
         }
-        let failure = inspect(args, &request, &options, deterministic);
+        let failure = deterministic.and_then(|own| inspect(args, &request, &options, own));
         return failure.unwrap_or_else(|| super::until::replay(args, request, &options, world));
     }
     match in_part(args, request, options, world, deterministic) {
@@ -143,6 +138,18 @@ fn with_until_or_logs(
             say_error(error, args.how.output);
             Exit::Failed
         }
+    }
+}
+
+/// Whether a replay with `--until` or `--log` needs the trace of a first run.
+fn needs_trace(args: &ReplayArgs, deterministic: Option<&DeterministicWorld>) -> bool {
+    if matches!(args.until, Some(Until::Event(_))) {
+        return true;
+    }
+    match deterministic {
+        // Broker processes show their own logs. A program must not be inspected after its end, which only a first run finds.
+        Some(world) => world.brokers().is_none(),
+        None => !args.logs.is_empty(),
     }
 }
 
@@ -166,7 +173,7 @@ fn check_logs(args: &ReplayArgs, request: RunRequest) -> Result<RunRequest, Wron
     }
 }
 
-/// Makes a whole run for its trace, prints the brokers' logs from it, and then replays the run up to `--until`.
+/// Makes a run for its trace, prints the brokers' logs from it, and then replays the run up to `--until`.
 fn in_part(
     args: &ReplayArgs,
     mut request: RunRequest,
@@ -177,12 +184,17 @@ fn in_part(
     let path = Path::new(DEFAULT_OUT).join("replay").join("log");
     let folder = RunFolder::claim(&path)?;
     let plan = request.subject.plan();
-    let how = How { bugs: &options.bugs, folder: Some(&folder), is_probe: true, ..How::default() };
+    let until = match args.until {
+        Some(Until::After(span)) if deterministic.is_none() => Some(Span(span.0.saturating_add(1))),
+        _ => None,
+    };
+    let how = How { bugs: &options.bugs, folder: Some(&folder), is_probe: true, until, ..How::default() };
     run_caught(world, &plan, &how)?;
     let trace = folder.read_trace()?;
-    let zero_ns = folder.read_run()?.zero_ns;
+    let run = folder.read_run()?;
+ let zero_ns = run.zero_ns;
     let until_ns = match args.until {
-        Some(until) => time_in_trace(until, &trace, zero_ns).map_err(|error| Unseen::Wrong(Wrong::usage(error)))?,
+        Some(until) => time_in_trace(until, &trace, &run).map_err(|error| Unseen::Wrong(Wrong::usage(error)))?,
         None => u64::MAX,
     };
     // Broker processes show their own logs while they run.
@@ -200,17 +212,12 @@ fn in_part(
     Ok(failure.unwrap_or_else(|| super::until::replay(args, request, &options, world)))
 }
 
-/// The time that `--until` names, in nanoseconds of the trace's clock. `zero_ns` is the scenario's time zero on that clock.
-fn time_in_trace(until: Until, trace: &Trace, zero_ns: u64) -> Result<u64, ReplayError> {
+/// The time that `--until` names, in nanoseconds of the trace's clock. 
+fn time_in_trace(until: Until, trace: &Trace, run: &RunRecord) -> Result<u64, ReplayError> {
     match until {
         Until::After(span) => {
-            let until_ns = zero_ns.saturating_add(span.0);
-            let end_ns = trace.events.last().map_or(zero_ns, |event| event.at.0);
-            if until_ns > end_ns {
-                let end_s = Span(end_ns.saturating_sub(zero_ns)).as_nanos() as f64 / 1e9;
-                return Err(ReplayError::AfterEnd { span, end_s });
-            }
-            Ok(until_ns)
+            super::until::require_before_end(span, run)?;
+            Ok(run.zero_ns.saturating_add(span.0))
         }
         Until::Event(number) => {
             let events = || trace.events.iter().filter(|entry| entry.kind.is_event());

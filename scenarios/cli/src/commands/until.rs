@@ -4,19 +4,23 @@ use std::io::IsTerminal;
 
 use tribunal_contract::Span;
 use tribunal_reports::cluster::ClusterState;
-use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_reports::{ReportError, ReportOptions, RunFolder, RunRecord, write_report};
 use tribunal_world::run::{
     Reporter, RunError, RunOptions, RunOutcome, RunRequest, ScenarioOutcome, Summary, Verdict, World, execute,
 };
 
 use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::print_line;
+use super::replay_error::ReplayError;
 use super::run::all;
-use super::wrong::say_error;
+use super::wrong::{Wrong, complain, say_error};
 use super::{Exit, JsonReporter, TerminalReporter, json, json_reporter};
 
 /// In nanoseconds. It leaves out the last few, which count as the next millisecond because times in files are rounded.
 const REST_OF_MILLISECOND: u64 = 999_980;
+
+/// The most by which a stored time is rounded, in seconds.
+const ROUNDING_S: f64 = 1e-3;
 
 /// Replays a run as far as `options.until`, or to its end without that.
 pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
@@ -33,9 +37,18 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
         MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
     };
-    let mut reporter = PartReporter { inner, output, until, wants_page: options.report, shown: Ok(()) };
+    // Programs end a run when they like, and their world has looked up its end before.
+    let asked_time = match args.until {
+        Some(Until::After(span)) if !world.starts_programs() => Some(span),
+        _ => None,
+    };
+    let wants_page = options.report;
+    let mut reporter = PartReporter { inner, output, until, asked_time, wants_page, shown: Ok(()), refusal: None };
     let options = RunOptions { until: Some(until), report: false, ..options.clone() };
     let summary = execute(&[request], &options, world, &mut reporter);
+    if let Some(refusal) = reporter.refusal {
+        return complain(&Wrong::usage(refusal), output);
+    }
     match summary.and_then(|summary| reporter.shown.map(|()| summary).map_err(RunError::from)) {
         Ok(summary) => exit_of(&summary),
         Err(error) => {
@@ -43,6 +56,11 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
             Exit::Failed
         }
     }
+}
+
+/// Refuses a time of `--until` that is after the end of a run.
+pub(super) fn require_before_end(span: Span, run: &RunRecord) -> Result<(), ReplayError> {
+    if span.as_secs_f64() > run.end_s + ROUNDING_S { Err(ReplayError::AfterEnd { span, end_s: run.end_s }) } else { Ok(()) }
 }
 
 /// A part of a run need not reach what its scenario expects.
@@ -80,8 +98,12 @@ struct PartReporter {
     inner: Box<dyn Reporter>,
     output: OutputArgs,
     until: Span,
+    /// The time of `--until`, if the run must last that long.
+    asked_time: Option<Span>,
     wants_page: bool,
     shown: Result<(), ReportError>,
+    /// Why nothing is shown: the run has ended before `asked_time`.
+    refusal: Option<ReplayError>,
 }
 
 impl PartReporter {
@@ -91,6 +113,13 @@ impl PartReporter {
 
     fn show(&mut self, run: &RunOutcome) -> Result<(), ReportError> {
         let Some(folder) = run.folder.as_deref().map(RunFolder::open).transpose()? else { return Ok(()) };
+        if let Some(span) = self.asked_time
+            && run.limit.is_none()
+            && let Err(refusal) = require_before_end(span, &folder.read_run()?)
+        {
+            self.refusal = Some(refusal);
+            return Ok(());
+        }
         mark_as_part(&folder)?;
         let report = self.wants_page.then(|| write_report(&folder, ReportOptions::default())).transpose()?;
         let is_reported = self.is_json() || run.verdict != Verdict::Held;
@@ -123,13 +152,13 @@ impl Reporter for PartReporter {
     }
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
-        if self.is_json() {
+        if self.is_json() && self.refusal.is_none() {
             self.inner.scenario(scenario);
         }
     }
 
     fn finished(&mut self, summary: &Summary) {
-        if self.is_json() {
+        if self.is_json() && self.refusal.is_none() {
             json_reporter::print_summary_of_part(summary, exit_of(summary));
         }
     }

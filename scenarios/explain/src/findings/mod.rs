@@ -63,8 +63,10 @@ impl<'r> FinishedRun<'r> {
 fn group_by_cause<'r>(violations: impl Iterator<Item = Scope<'r>>) -> Vec<Vec<Scope<'r>>> {
     let mut causes: Vec<Vec<Scope<'r>>> = Vec::new();
     for violation in violations {
-        let related = causes.extract_if(.., |cause| cause.iter().any(|other| share_a_cause(&violation, other)));
-        let mut joined = Vec::from_iter(related.flatten());
+        let mut related = causes.extract_if(.., |cause| cause.iter().any(|other| share_a_cause(&violation, other)));
+        // The first list grows in place, because one cause may have a violation for each of thousands of partitions.
+        let mut joined = related.next().unwrap_or_default();
+        joined.extend(related.flatten());
         joined.push(violation);
         causes.push(joined);
     }

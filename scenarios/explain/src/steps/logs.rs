@@ -113,19 +113,44 @@ fn changed_partition(obs: &Obs) -> Option<TopicIdPartition> {
     }
 }
 
+/// What the steps about a log tell.
+enum LogStory {
+    /// How replicas came to differ.
+    Replicas,
+    /// The last compaction.
+    LastCleaning,
+    /// How compaction removed a record.
+    CompactedRecord,
+}
+
+/// The story that explains a violation of this property. `None` if the property is not about the contents of a log.
+fn log_story(property: Property) -> Option<LogStory> {
+    use Property as P;
+    match property {
+        P::ElrHoldsHighWatermark | P::LeaderCompleteness | P::LogContiguous | P::LogMatching | P::StrongIsr => {
+            Some(LogStory::Replicas)
+        }
+        P::CoordinatorReloads => Some(LogStory::LastCleaning),
+        P::IntPollSkip | P::PollSkip => Some(LogStory::CompactedRecord),
+        _ => None,
+    }
+}
+
+/// Whether a finding about this property has steps that come from [`FinishedRun::record`].
+pub fn is_told_from_record(property: Property) -> bool {
+    log_story(property).is_some() || property == Property::AtMost
+}
+
 impl FinishedRun<'_> {
     /// The story of the record that a violation is about. Empty for a violation that is not about the contents of a log.
     pub(crate) fn log_steps(&self, scope: &Scope<'_>) -> Vec<Candidate> {
-        use Property as P;
         let Some(id) = scope.partition else { return Vec::new() };
         let at = scope.violation.at;
-        let steps = match scope.property() {
-            P::ElrHoldsHighWatermark | P::LeaderCompleteness | P::LogContiguous | P::LogMatching | P::StrongIsr => {
-                self.divergence_steps(id, at).or_else(|| self.shortened_log_steps(id, at))
-            }
-            P::CoordinatorReloads => self.last_cleaning_step(id, scope).map(|step| vec![step]),
-            P::IntPollSkip | P::PollSkip => self.compacted_record_steps(id, scope),
-            _ => None,
+        let steps = match log_story(scope.property()) {
+            Some(LogStory::Replicas) => self.divergence_steps(id, at).or_else(|| self.shortened_log_steps(id, at)),
+            Some(LogStory::LastCleaning) => self.last_cleaning_step(id, scope).map(|step| vec![step]),
+            Some(LogStory::CompactedRecord) => self.compacted_record_steps(id, scope),
+            None => None,
         };
         steps.unwrap_or_default()
     }

@@ -32,6 +32,7 @@ use tribunal_model::PropertyKind;
 use tribunal_reports::Step;
 
 use self::candidate::{Candidate, Weight, insert_before_reactions};
+pub use self::logs::is_told_from_record;
 pub use self::stalls::saturation_note;
 use crate::finished_run::FinishedRun;
 use crate::scope::{Class, Scope};

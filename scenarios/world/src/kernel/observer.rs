@@ -39,7 +39,7 @@ use crate::kernel::observer::triggers::Triggers;
 use crate::node::app::Watch;
 use crate::node::packet::Packet;
 use crate::node::{Node, NodeInput};
-use crate::recording::explain::{LostFiles, Refusals};
+use crate::recording::explain::{Landmarks, LostFiles, Refusals};
 use crate::recording::series::Series;
 use crate::requests::Armed;
 use crate::trial::{EndsAt, How, counts};
@@ -167,6 +167,7 @@ impl Observer {
                 series: how.folder.map(|_| Series::default()),
                 record: record.then(Vec::new),
                 events: None,
+                landmarks: how.wants_landmarks().then(Landmarks::new),
                 identities: Identities::default(),
                 refusals: Refusals::new(plan),
                 lost_files: LostFiles::default(),

@@ -44,9 +44,9 @@ pub(crate) fn observations<'r>(kernel: &'r SimKernel, names: &'r Names, zero: Ti
     Observations::of(kernel.trace(), observed, names, zero).with_unobserved(&records.lost_files, &records.refusals)
 }
 
-/// Lists the files of a broker that a fault is about to stop, if the run is recorded.
+/// Lists the files of a broker that a fault is about to stop, if the run explains its violations.
 pub(crate) fn list_files_before_stop(kernel: &mut SimKernel, node: NodeId) {
-    if kernel.observer().records.record.is_some() {
+    if kernel.observer().records.landmarks.is_some() {
         let files = listing(kernel.disk(node));
         kernel.observer_mut().records.lost_files.before_stop(node, files);
     }

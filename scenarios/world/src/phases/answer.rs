@@ -65,7 +65,7 @@ impl<'p> Run<'p> {
     fn with_finished_run<T>(&self, measures: &Measures, explain: impl FnOnce(&FinishedRun<'_>) -> T) -> Option<T> {
         let observer = self.kernel.observer();
         // A record that has spilled to a file lacks its beginning.
-        let whole_record = if self.output.has_spilled { None } else { observer.records.record.as_deref() };
+        let whole_record = if self.output.has_spilled { Some(&self.output.repeated_record) } else { observer.records.record.as_ref() };
         Some(explain(&FinishedRun {
             plan: self.plan,
             names: &self.names,
@@ -73,7 +73,7 @@ impl<'p> Run<'p> {
             end: self.kernel.now(),
             events: observer.records.events.as_ref()?,
             saturations: &Vec::from_iter(self.kernel.saturations().copied()),
-            record: whole_record.unwrap_or_default(),
+            record: whole_record.map_or(&[], Vec::as_slice),
             faults: &self.faults.finish(self.plan, &self.kernel),
             partitions: &observer.known.partitions,
             producers: &self.plan_producers(),

@@ -1,9 +1,10 @@
 //! The parts of a run's state.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 
-use tribunal_contract::{Span, Time};
+use tribunal_common::{Bug, Obs};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_oracles::Images;
 use tribunal_protocol::Str;
 use tribunal_reports::{ReportError, RunFolder};
@@ -62,8 +63,26 @@ pub(crate) struct Output {
     pub(super) spool: Option<Result<Spool, ReportError>>,
     /// Whether a part of the record has left memory.
     pub(super) has_spilled: bool,
-    /// Whether a second run that keeps its trace could explain the violations.
-    pub(crate) needs_second_run: Rc<Cell<bool>>,
+    /// How the run can be repeated for its trace. `None` if it cannot.
+    pub(super) repeat: Option<Repeat>,
+    /// The part of its trace that a repeat keeps. `None` in a first run.
+    pub(super) window: Option<Window>,
+    /// Every observation up to the violations, if a repeat has recorded them. Else empty.
+    pub(super) repeated_record: Vec<(Time, NodeId, Obs)>,
     /// Whether the run works out its key figures and findings.
     pub(super) wants_answer: bool,
+}
+
+/// What a repeat of a run needs beside the plan.
+pub(crate) struct Repeat {
+    pub(super) bugs: Vec<Bug>,
+    pub(super) extras: Extras,
+}
+
+/// The part of a run that a repeat records.
+pub(crate) struct Window {
+    /// What is recorded before this time is dropped.
+    pub(super) from: Time,
+    /// The number of observations that were dropped.
+    pub(super) dropped: u64,
 }

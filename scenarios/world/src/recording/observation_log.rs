@@ -8,7 +8,7 @@ use tribunal_model::{History, Names, Violation};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::Trace;
 
-use crate::recording::explain::Observations;
+use crate::recording::explain::{Case, Observations};
 use crate::recording::series::Series;
 use crate::recording::spool::{Contents, Spool};
 use crate::run;
@@ -89,7 +89,7 @@ impl ObservationLog {
         self.series.write_changes(folder, Vec::new(), names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();
-        observations.explain(violations, seen_at, &mut told);
+        observations.explain(Case::all(violations, seen_at, &mut told));
         Ok(told)
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod severity;
 mod stages;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
+mod turns;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,12 @@
 //! Reruns a failed plan to find a remedy for its first finding.
 
+use std::path::Path;
+
 use tribunal_common::Bug;
 use tribunal_explain::remedy;
 use tribunal_language::Plan;
 use tribunal_reports::words::list;
-use tribunal_reports::{KeyFigures, ReportError};
+use tribunal_reports::{KeyFigures, ReportError, RunFolder};
 
 use crate::run::run_caught;
 use crate::trial::{EndsAt, How, Trial, World, judge};
@@ -43,4 +45,15 @@ fn figures_if_passing(plan: &Plan, failed: &Trial, world: &dyn World) -> Result<
 
 fn most_reruns(failed: &Trial, world: &dyn World) -> usize {
     if world.starts_programs() { 1 } else { (MOST_EVENTS / failed.events.max(1)).clamp(1, MOST_RERUNS) as usize }
+}
+
+/// The remedy that this build has found for the first finding of an earlier run with the same trace, whose plan is at `plan_path`.
+/// `None` unless that file is in a run folder that has one.
+pub(super) fn of_earlier_run(plan_path: &Path, replay: &Trial) -> Option<String> {
+    let folder = RunFolder::open(plan_path.parent()?).ok()?;
+    if folder.read_verdict().ok()?.tribunal != tribunal_language::build::id() {
+        return None;
+    }
+    let earlier = folder.read_answer().ok()?.findings.into_iter().next()?;
+    if earlier.harm == replay.answer.findings.first()?.harm { earlier.remedy } else { None }
 }

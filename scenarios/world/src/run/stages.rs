@@ -2,7 +2,7 @@
 //!
 //! [`Runner::run`] calls them in turn. Interruptions and failed writes are left to [`Recovery`].
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
@@ -15,6 +15,7 @@ use super::folders::Folders;
 use super::outcome::{RunOutcome, Verdict};
 use super::recovery::{Recovery, is_cut_short, run_even_in_part};
 use super::request::{RunRequest, Subject, scenario_indexes};
+use super::turns::Turns;
 use super::{Reporter, RunOptions};
 use crate::run::remedies;
 use crate::trial::cancel::unless_interrupted;
@@ -29,6 +30,7 @@ pub(super) struct Runner<'r> {
     pub(super) requests: &'r [RunRequest],
     pub(super) options: &'r RunOptions,
     pub(super) recovery: Recovery,
+    pub(super) turns: Turns,
     /// Whether the worst run of each scenario must have a page.
     pub(super) wants_worst: bool,
     world: &'r dyn World,
@@ -103,16 +105,21 @@ impl Finished {
 }
 
 impl Runner<'_> {
-    /// Executes the request with this index.
-    pub(super) fn run(&self, index: usize) -> Result<Finished, RunError> {
+    /// Executes the request with this index. `None` if an earlier run has ended the command, so that this one is not reported.
+    pub(super) fn run(&self, index: usize) -> Result<Option<Finished>, RunError> {
         let started = Instant::now();
         let plan = self.requests[index].subject.plan();
         let admitted = self.admit(index, &plan)?;
-        let simulated = self.simulate(index, &plan, admitted)?;
+        let mut simulated = self.simulate(&plan, admitted)?;
+        if !self.will_be_reported(index, &plan, &simulated) {
+            simulated.folder.into_iter().for_each(RunFolder::discard);
+            return Ok(None);
+        }
+        self.record_if_failed(index, &plan, &mut simulated);
         let judged = self.judge(index, &plan, simulated);
-        let explained = self.explain(&plan, judged)?;
+        let explained = self.explain(index, &plan, judged)?;
         let stored = self.store(&plan, explained, started);
-        Ok(self.report(stored))
+        Ok(Some(self.report(stored)))
     }
 
     /// Executes a request again, because its first run had no folder and has turned out to be the worst of its scenario.
@@ -122,7 +129,7 @@ impl Runner<'_> {
         let plan = self.requests[index].subject.plan();
         let (trial, folder) = self.record(index, &plan)?;
         let judged = self.judge(index, &plan, Simulated::new(trial, Some(folder)));
-        let explained = self.recovery.keep_going(self.explain(&plan, judged))?;
+        let explained = self.recovery.keep_going(self.explain(index, &plan, judged))?;
         let stored = self.store(&plan, explained, started);
         self.write_page(&stored.folder?)
     }
@@ -135,9 +142,8 @@ impl Runner<'_> {
         Ok(Admitted { folder: self.recovery.folder_if_space(self.create_folder(index, plan))? })
     }
 
-    /// Lets the world run the plan. The run is repeated if its determinism is to be checked, and again, into a new folder,
-    /// if it has failed without one.
-    fn simulate(&self, index: usize, plan: &Plan, admitted: Admitted) -> Result<Simulated, ReportError> {
+    /// Lets the world run the plan. The run is repeated if its determinism is to be checked.
+    fn simulate(&self, plan: &Plan, admitted: Admitted) -> Result<Simulated, ReportError> {
         let run_into = |folder: Option<&RunFolder>| self.run_in_world(plan, folder, self.wants_answers);
         let (trial, folder) = self.recovery.simulate_despite_full_disk(self.world, admitted.folder, run_into)?;
         let mut simulated = Simulated::new(trial, folder);
@@ -146,13 +152,29 @@ impl Runner<'_> {
             simulated.is_cut_short = is_cut_short(&repeat);
             simulated.add_repeat(repeat);
         }
-        if self.needs_folder(plan, &simulated)
+        Ok(simulated)
+    }
+
+    /// Whether no earlier run ends the command. If the command fails fast, a failed run cancels the later ones, and waits for the
+    /// verdicts of the earlier ones: its recording, its remedy and its page would be wasted after an earlier failure.
+    fn will_be_reported(&self, index: usize, plan: &Plan, simulated: &Simulated) -> bool {
+        let has_failed = has_failure(&plan.expect, &simulated.trial.violations);
+        if has_failed && self.options.fail_fast {
+            self.turns.end_with(index);
+            return self.turns.await_earlier_runs(index);
+        }
+        self.turns.decide(index);
+        self.turns.is_wanted(index)
+    }
+
+    /// Repeats a run into a new folder if it has failed without one.
+    fn record_if_failed(&self, index: usize, plan: &Plan, simulated: &mut Simulated) {
+        if self.needs_folder(plan, simulated)
             && self.count_towards_folders(index)
             && let Some((recorded, folder)) = self.record(index, plan)
         {
             simulated.add_recording(recorded, folder);
         }
-        Ok(simulated)
     }
 
     /// Gives a run its verdict: by what the plan expects, and by whether its trace hash is that of its repeats and of the
@@ -179,10 +201,17 @@ impl Runner<'_> {
     }
 
     /// Looks for a remedy of a run's findings, by reruns of changed plans, and updates the answer in the run's folder.
-    fn explain(&self, plan: &Plan, judged: Judged) -> Result<Explained, ReportError> {
+    /// An exact replay takes the remedy of its original.
+    fn explain(&self, index: usize, plan: &Plan, judged: Judged) -> Result<Explained, ReportError> {
         let Judged { mut outcome, to_explain, folder, is_cut_short } = judged;
         if let (Some(mut trial), Some(folder)) = (to_explain, &folder) {
-            unless_interrupted(remedies::add(&mut trial, plan, &self.options.bugs, self.world))?;
+            let plan_path = Path::new(self.requests[index].subject.path());
+            let known = if outcome.identical { remedies::of_earlier_run(plan_path, &trial) } else { None };
+            if known.is_some() {
+                trial.answer.findings[0].remedy = known;
+            } else {
+                unless_interrupted(remedies::add(&mut trial, plan, &self.options.bugs, self.world))?;
+            }
             self.recovery.keep_going(folder.write_answer(&trial.answer));
             outcome.answer = trial.answer;
         }
@@ -231,6 +260,7 @@ impl<'r> Runner<'r> {
             requests,
             options,
             recovery: Recovery::default(),
+ turns: Turns::default(),
             wants_worst,
             world,
             wants_answers: reporter.wants_answers(),

@@ -22,7 +22,6 @@ thread_local! {
 /// Does work whose runs end as soon as `must_end` holds. `None` if they had to.
 pub fn cancellable<T>(must_end: &(dyn Fn() -> bool + Sync), work: impl FnOnce() -> T) -> Option<T> {
     let flag = &Arc::new(AtomicBool::new(false));
-    CANCELLED.with_borrow_mut(|all| all.push(flag.clone()));
     let result = std::thread::scope(|scope| {
         let (_working, ended) = mpsc::channel::<()>();
         scope.spawn(move || {
@@ -30,10 +29,17 @@ pub fn cancellable<T>(must_end: &(dyn Fn() -> bool + Sync), work: impl FnOnce() 
                 flag.fetch_or(must_end(), Ordering::Relaxed);
             }
         });
-        work()
+        cancelled_by(flag, work)
     });
-    CANCELLED.with_borrow_mut(Vec::pop);
     (!flag.load(Ordering::Relaxed)).then_some(result)
+}
+
+/// Does work whose runs end as soon as another thread sets the flag.
+pub(crate) fn cancelled_by<T>(flag: &Arc<AtomicBool>, work: impl FnOnce() -> T) -> T {
+    CANCELLED.with_borrow_mut(|all| all.push(flag.clone()));
+    let result = work();
+    CANCELLED.with_borrow_mut(Vec::pop);
+    result
 }
 
 /// Whether the run on this thread must end.

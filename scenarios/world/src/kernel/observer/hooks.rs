@@ -40,6 +40,13 @@ impl Judge<Node> for Observer {
     }
 
     #[inline]
+    fn before_observation(&mut self, event: u64) {
+        if let Some(landmarks) = &mut self.records.landmarks {
+            landmarks.present_event = event;
+        }
+    }
+
+    #[inline]
     fn delivered(&mut self, at: Time, Packet(message): &Packet) {
         self.tallies.counts.note(at, |bound| {
             matches!(**message, Message::Request { .. })
@@ -95,7 +102,7 @@ impl Judge<Node> for Observer {
             self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
         }
         self.begin_step_of_rules(&step, event);
-        if self.records.record.is_some() {
+        if self.records.landmarks.is_some() {
             crate::kernel::recorded::note_step(self, &step, event);
         }
         if let Node::Broker(_) = step.machine {

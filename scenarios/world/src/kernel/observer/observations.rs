@@ -69,6 +69,12 @@ impl Observer {
     /// Counts an observation, also as an operation if it is one, and keeps a copy if the run is recorded.
     #[inline]
     pub(super) fn keep(&mut self, at: Time, node: NodeId, obs: &Obs) {
+        let number = self.tallies.observed;
+        if let Some(landmarks) = &mut self.records.landmarks
+            && (landmarks.wants(obs) || self.failures.seen_at.last() == Some(&number))
+        {
+            landmarks.keep(number, (at, node, obs.clone()));
+        }
         self.tallies.observed += 1;
         if let Some(record) = &mut self.records.record {
             record.push((at, node, obs.clone()));

@@ -16,7 +16,7 @@ use crate::checks::coverage::Coverage;
 use crate::checks::safer::SaferNotes;
 use crate::kernel::observer::reported::Reported;
 use crate::kernel::{Attachment, Processes, RealCluster};
-use crate::recording::explain::{LostFiles, Refusals};
+use crate::recording::explain::{Landmarks, LostFiles, Refusals};
 use crate::recording::series::Series;
 use crate::trial::EndsAt;
 
@@ -41,6 +41,8 @@ pub(crate) struct Records {
     pub(crate) record: Option<Vec<(Time, NodeId, Obs)>>,
     /// `None` unless somebody wants the run's findings.
     pub(crate) events: Option<Events>,
+    /// `None` unless somebody wants the causal chains or the signatures of violations.
+    pub(crate) landmarks: Option<Landmarks>,
     pub(crate) identities: Identities,
     pub(crate) refusals: Refusals,
     pub(crate) lost_files: LostFiles,

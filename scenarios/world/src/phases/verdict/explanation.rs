@@ -1,33 +1,73 @@
 //! Gives the violations of a run their causal chains, and the run its answer.
 
+use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_explain::subjects::{excuse_records, subject_record};
-use tribunal_reports::{Answer, thousands};
+use tribunal_explain::{Harm, LOSSES, is_told_from_record};
+use tribunal_model::PropertyKind;
+use tribunal_reports::Answer;
 
 use super::Judged;
 use crate::capabilities::Feature;
 use crate::kernel::recorded;
 use crate::phases::Run;
-use crate::recording::spool::MAX_EXPLAINED;
+use crate::recording::explain::{Case, Observations, told_by_its_life};
+use crate::trial::counts;
 
 impl Run<'_> {
-    /// Adds a causal chain to each violation that the checks have found, if the trace is still in memory.
-    /// Otherwise asks for a second run that keeps its trace, or notes that the run is too long for one.
-    pub(super) fn add_causal_chains(&self, judged: &mut Judged) {
+    /// Adds a causal chain to each violation that the checks have found: from the trace if that is in memory, and else from the
+    /// landmarks. A long run is repeated only for the violations that its landmarks do not explain.
+    pub(super) fn add_causal_chains(&mut self, judged: &mut Judged) {
         self.attribute_to_processes(&mut judged.checked.violations);
         // A causal chain needs the brokers' own events.
-        if !self.can().has(Feature::BrokerState) {
+        if judged.of_cluster == 0 || !self.can().has(Feature::BrokerState) {
             return;
         }
-        if !self.output.has_spilled {
-            let found = &judged.checked.violations[..judged.of_cluster];
-            let told = &mut judged.told[..judged.of_cluster];
-            recorded::observations(&self.kernel, &self.names, self.zero).explain(found, &judged.checked.seen_at, told);
-        } else if self.size() <= MAX_EXPLAINED {
-            self.output.needs_second_run.set(self.limit.is_none());
-        } else if !judged.told.is_empty() {
-            let most = thousands(MAX_EXPLAINED);
-            judged.notes.push(format!("a run of over {most} events gets no causal chain: shorten it"));
+        if self.kernel.trace().is_some() && !self.output.has_spilled {
+            recorded::observations(&self.kernel, &self.names, self.zero).explain(judged.cases());
+            return;
         }
+        self.explain_by_landmarks(judged.cases());
+        if self.limit.is_none() && self.output.repeat.is_some() {
+            self.explain_by_repeat(judged);
+        }
+    }
+
+    fn explain_by_landmarks(&self, cases: Vec<Case<'_>>) {
+        let records = &self.kernel.observer().records;
+        let Some(landmarks) = &records.landmarks else { return };
+        let trace = landmarks.merged_with(self.kernel.landmarks());
+        let observations = Observations::of_landmarks(&trace, landmarks, &self.names, self.zero);
+        observations.with_unobserved(&records.lost_files, &records.refusals).explain(cases);
+    }
+
+    /// Records the time before the violations that need a recording, if there are any, and explains the violations of that time again.
+    fn explain_by_repeat(&mut self, judged: &mut Judged) {
+        let Some(window) = self.window_for(&self.times_to_record(judged)) else { return };
+        let Some(mut again) = self.repeat(&window) else { return };
+        let dropped = again.output.window.as_ref().map_or(0, |window| window.dropped);
+        let mut cases = judged.cases();
+        cases.retain(|case| window.contains(&case.violation.at));
+        let own = &self.kernel.observer().records;
+        let recording = recorded::observations(&again.kernel, &self.names, self.zero).after_the_first(dropped);
+        recording.with_unobserved(&own.lost_files, &own.refusals).explain(cases);
+        if dropped == 0 {
+            self.output.repeated_record = again.kernel.observer_mut().records.record.take().unwrap_or_default();
+        }
+    }
+
+    /// For each property that fails the run and whose finding needs a recording, the time of its first such violation.
+    fn times_to_record(&self, judged: &mut Judged) -> Vec<Time> {
+        let lossy_partitions = SortedSet::from_iter(judged.measurements.measures.losses.keys().copied());
+        let mut first_times = SortedMap::new();
+        for case in judged.cases() {
+            let property = case.violation.property;
+            let is_failure = counts(&self.plan.expect, property, case.told.topic.as_deref());
+            let has_loss = case.violation.partition.is_some_and(|id| lossy_partitions.contains(&id));
+            if is_failure && needs_recording(&case, has_loss) {
+                first_times.entry(property).or_insert(case.violation.at);
+            }
+        }
+        first_times.into_values().collect()
     }
 
     /// Replaces each client of an application by the application's process, because the trace knows only processes.
@@ -63,4 +103,22 @@ impl Run<'_> {
         }
         Some(answer)
     }
+}
+
+impl Judged {
+    /// The violations that the checks have found, to be explained.
+    fn cases(&mut self) -> Vec<Case<'_>> {
+        Case::all(&self.checked.violations[..self.of_cluster], &self.checked.seen_at, &mut self.told)
+    }
+}
+
+/// Whether the finding of a violation tells single messages or observations, which are no landmarks.
+/// `has_loss` says that its partition has lost acknowledged records.
+fn needs_recording(case: &Case<'_>, has_loss: bool) -> bool {
+    let property = case.violation.property;
+    let follows_from_loss = has_loss && (LOSSES.contains(&property) || property.kind() == PropertyKind::Validation);
+    if follows_from_loss || Harm::of_property(property) == Harm::Objective {
+        return false;
+    }
+    case.seen_at.is_some() || told_by_its_life(case.violation).is_some() || is_told_from_record(property)
 }

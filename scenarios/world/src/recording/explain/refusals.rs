@@ -1,9 +1,10 @@
 //! The refused requests of a recorded run, and the few that belong in an explanation. A trace has no error codes.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use tribunal_common::{TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, NodeId, SortedMap, Span, StableSort, Time};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Span, StableSort, Time};
 use tribunal_language::{Action, Plan};
 use tribunal_model::{CauseStep, Entity, Names, Property, PropertyKind, Violation};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Uuid};
@@ -15,16 +16,25 @@ const MOST_TOLD: usize = 2;
 const CLOSE: Span = Span::from_secs(1);
 
 pub(crate) struct Refusals {
-    all: VecDeque<Refusal>,
+    /// The refusals of each partition, and those of none, oldest first.
+    by_partition: SortedMap<Option<TopicIdPartition>, VecDeque<Refusal>>,
+    /// The partition of each refusal that is kept, oldest first.
+    order: VecDeque<Option<TopicIdPartition>>,
+    /// The number of refusals so far.
+    count: u64,
     brokers: u32,
     /// The errors that the plan's request faults give.
     injected: Vec<(ApiKey, ErrorCode)>,
-    /// When each node last got a response of an API without an error.
+    /// The nodes whose last response of an API had an error.
+    waiting: SortedSet<(NodeId, ApiKey)>,
+    /// When each node last got a response of an API without an error after one with an error.
     succeeded: SortedMap<(NodeId, ApiKey), Time>,
 }
 
 #[derive(Clone, Copy)]
 struct Refusal {
+    /// Its number among the refusals of the run.
+    number: u64,
     /// When the response arrived.
     at: Time,
     conn: ConnId,
@@ -49,7 +59,7 @@ impl Refusals {
             _ => None,
         });
         Refusals {
-            all: VecDeque::new(),
+            by_partition: SortedMap::new(), order: VecDeque::new(), count: 0, waiting: SortedSet::new(),
             brokers: plan.cluster.nodes(),
             injected: injected.collect(),
             succeeded: SortedMap::new(),
@@ -59,26 +69,46 @@ impl Refusals {
     pub(crate) fn note(&mut self, at: Time, conn: ConnId, response: &ResponseBody, names: &Names) {
         let mut first = None;
         response.for_each_error(&mut |code| _ = first.get_or_insert(code));
+        let requester = (conn.initiator, response.api_key());
         let Some(first) = first else {
-            self.succeeded.insert((conn.initiator, response.api_key()), at);
+            if self.waiting.remove(&requester) {
+                self.succeeded.insert(requester, at);
+            }
             return;
         };
+        self.waiting.insert(requester);
         let mut errors = by_partition(response, names);
-        errors.extend(errors.is_empty().then_some((None, first)));
-        for (partition, code) in errors {
-            // Applications number their lanes as they like.
-            let is_of_quorum =
-                conn.initiator.0 <= self.brokers && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
-            let partition = is_of_quorum.then_some(tribunal_common::METADATA_LOG).or(partition);
-            self.all.push_back(Refusal {
-                at,
-                conn,
-                api: response.api_key(),
-                error: ErrorCode::from_code(code),
-                partition,
-            });
+        if errors.is_empty() {
+            errors.push((None, first));
         }
-        self.all.drain(..self.all.len().saturating_sub(MOST_KEPT));
+        // Applications number their lanes as they like.
+        let is_of_quorum = conn.initiator.0 <= self.brokers && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
+        for (partition, code) in errors {
+            let partition = if is_of_quorum { Some(tribunal_common::METADATA_LOG) } else { partition };
+            let (api, error) = (response.api_key(), ErrorCode::from_code(code));
+            self.keep(Refusal { number: self.count, at, conn, api, error, partition });
+        }
+    }
+
+    /// Keeps a refusal, and drops the oldest one if there are too many.
+    fn keep(&mut self, refusal: Refusal) {
+        self.count += 1;
+        self.order.push_back(refusal.partition);
+        self.by_partition.entry(refusal.partition).or_default().push_back(refusal);
+        if self.order.len() > MOST_KEPT
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.by_partition.entry(oldest).or_default().pop_front();
+        }
+    }
+
+    /// The refusals of a partition and those of none, in no particular order. Without a partition, all refusals.
+    fn about(&self, partition: Option<TopicIdPartition>) -> impl Iterator<Item = &Refusal> {
+        let lists = match partition {
+            Some(_) => Vec::from_iter([partition, None].iter().filter_map(|key| self.by_partition.get(key))),
+            None => Vec::from_iter(self.by_partition.values()),
+        };
+        lists.into_iter().flatten()
     }
 
     /// The last refusal of each kind on the way to a violation. Injected ones come first, and then those of the nodes that it names.
@@ -96,7 +126,6 @@ impl Refusals {
             let (sender, is_close) = (one.conn.initiator, times().any(|at| at.0.abs_diff(one.at.0) <= CLOSE.0));
             let is_stuck = is_stall && self.succeeded.get(&(sender, one.api)) < Some(&one.at);
             match (one.partition, violation.partition) {
-                (Some(own), Some(other)) if own != other => false,
                 _ if is_injected(one) => true,
                 _ if one.conn.lane == lanes::FORWARD => false,
                 _ if is_stuck
@@ -110,9 +139,9 @@ impl Refusals {
             }
         };
         let mut related = Vec::from_iter(
-            self.all.iter().rev().filter(is_related).filter(|one| is_before(one.at, one.conn.initiator)),
+            self.about(violation.partition).filter(is_related).filter(|one| is_before(one.at, one.conn.initiator)),
         );
-        related.stable_sort_by_key(|one| (!is_injected(one), !is_named(one.conn.initiator)));
+        related.stable_sort_by_key(|one| (!is_injected(one), !is_named(one.conn.initiator), Reverse(one.number)));
         let mut steps = Vec::new();
         while let Some(&&last) = related.first().filter(|_| steps.len() < MOST_TOLD) {
             let alike = related.extract_if(.., |one| (one.api, one.error) == (last.api, last.error));
