@@ -211,8 +211,7 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
                 && !world.runs_in_real_time()
                 && interrupted.get_or_init(Instant::now).elapsed() > SAVES_WITHIN
         };
-        let shrinking =
-            || with_progress(&failure.plan, &options.bugs, tribunal_world::run::EndsAt::First, shrink::MAX_RUNS, world);
+        let shrinking = || with_progress(&failure.plan, &options.bugs, shrink::Aim::First, shrink::MAX_RUNS, world);
         let Some(shrunk) = unless_interrupted(cancellable(&must_end, shrinking).transpose())?.flatten() else { break };
         let Some((shrunk, replacements)) = shrunk else {
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);

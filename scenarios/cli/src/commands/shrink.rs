@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use tribunal_clusters::deterministic::{DeterministicWorld, ImageFolder};
 use tribunal_common::Bug;
-use tribunal_hunt::shrink::{Shrunk, Size, headline_failure, shrink_failure};
+use tribunal_hunt::shrink::{Aim, Shrunk, Size, shrink_failure};
 use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::secrets::{Secrets, without_passwords};
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_service::regression::Variations;
-use tribunal_world::run::{EndsAt, GRACE, How, RunError, World, findings_text, run_caught, with_grace};
+use tribunal_world::run::{GRACE, How, RunError, World, findings_text, run_caught, with_grace};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::ShrinkArgs;
@@ -26,12 +26,12 @@ use super::{Exit, hunt_text, interrupt, json, print, regressions, select};
 pub(super) fn with_progress(
     plan: &Plan,
     bugs: &[Bug],
-    ends_at: EndsAt,
+    aim: Aim,
     max_runs: u64,
     world: &dyn World,
 ) -> Result<Option<(Shrunk, Vec<String>)>, RunError> {
     let bar = super::progress::spinner();
-    let shrunk = shrink_failure(plan, bugs, ends_at, max_runs, world, &|runs, Size { faults, operations, .. }| {
+    let shrunk = shrink_failure(plan, bugs, aim, max_runs, world, &|runs, Size { faults, operations, .. }| {
         let text = format!(
             "shrinking: {} and {} after {}",
             count(faults, "fault"),
@@ -120,7 +120,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         .deterministic()
         .map(|own| own.with(|options| options.images = images.as_ref().map(|folder| folder.path().into())));
     let world = from_images.as_ref().map_or(world, |own| own as &dyn World);
-    let shrink = |plan: &Plan| with_progress(plan, &bugs, headline_failure(plan, &bugs, world)?, args.max_runs, world);
+    let shrink = |plan: &Plan| with_progress(plan, &bugs, Aim::Headline, args.max_runs, world);
     let mut shrunk = shrink(&plan);
     if let (Ok(None), Some(all)) =
         (&shrunk, Variations::of_saved(&plan).filter(|all| world.starts_programs() && all.count() > 1))

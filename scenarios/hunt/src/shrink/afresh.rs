@@ -23,7 +23,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
         if search.is_small() || gives_up(search) || begun == BEGINNINGS {
             return Ok(());
         }
-        let (best, violation) = (search.best.clone(), search.violation.clone());
+        let before = search.best_so_far();
         search.best = Plan { found: None, ..search.whole.clone() };
         let some = |plan: &mut Plan| plan.faults = kept.iter().map(|&place| faults[place].clone()).collect();
         let mut taken = false;
@@ -34,8 +34,8 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
             begun += 1;
             passes::less(search)?;
         }
-        if !taken || search.rank() >= Search::rank_of(&best) {
-            (search.best, search.violation) = (best, violation);
+        if !taken || search.rank() >= Search::rank_of(&before.plan) {
+            search.go_on_from(before);
         }
     }
     Ok(())

@@ -4,6 +4,7 @@
 //! property that broke first, with the same signature, whatever else it breaks. With a bug planted the property is
 //! enough, if the candidate holds without the bug.
 //!
+//! 0. A large run first loses the partitions, the load and the time that the failure does not need, in a few big steps.
 //! 1. The parts of the plan are made independent of each other, so that a fault strikes the same nodes at the same time
 //!    whatever else is removed.
 //! 2. Delta debugging (Zeller 2002) removes faults and records until nothing more can be removed. Attempts to remove much
@@ -16,10 +17,12 @@
 //! The number of runs and of steps in them are the only bounds, so a plan shrinks to the same plan on every machine.
 
 mod afresh;
+mod bulk;
 pub(crate) mod chunks;
 mod ddmin;
 pub(crate) mod explanation;
 mod fault_subsets;
+mod few_partitions;
 mod merge;
 mod named;
 mod overlaps;
@@ -36,7 +39,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::{Plan, Source, Workload};
+use tribunal_language::{Plan, Source, Topic, Workload};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_sim::stable_hash;
 use tribunal_world::run::{
@@ -45,7 +48,7 @@ use tribunal_world::run::{
 };
 
 pub use self::chunks::{Start, reduce, reduce_fully};
-pub use self::shrunk::{Shrunk, headline_failure, shrink, shrink_failure, shrink_while};
+pub use self::shrunk::{Aim, Shrunk, shrink, shrink_failure, shrink_while};
 use crate::explained;
 use crate::space::groups::drop_orphans;
 
@@ -58,8 +61,8 @@ const MOST_EVENTS: u64 = 32_000_000;
 const MOST_EVENTS_ONCE_SMALL: u64 = 3_000_000;
 /// The real time after which a candidate with simulated programs is given up, because one of them computes without end.
 const ENDLESS: Duration = Duration::from_secs(120);
-/// The additional cost of recording a run, as a multiple of the run.
-const RECORDING: u64 = 4;
+/// A run with more steps of machines is large. No drawn scenario of a hunt is meant to be.
+const LARGE_RUN: u64 = 100_000;
 
 /// How much later than the best plan a candidate may break an invariant.
 const PATIENCE: Span = Span::from_secs(1);
@@ -85,10 +88,11 @@ pub struct Size {
 struct Search<'s> {
     world: &'s dyn World,
     bugs: &'s [Bug],
-    /// Whether each failing candidate is explained, and run without the planted bugs. A planted bug is nearly always the cause,
-    /// so the first search checks only its result.
+    /// Whether each failing candidate must have the same signature, and is run without the planted bugs. A planted bug is nearly
+    /// always the cause, so the first search checks only its result.
     is_strict: bool,
-    keeps_settings: bool,
+    /// The topics that every candidate must have, beside the cluster of the original plan. `None` if the settings may change.
+    kept_topics: Option<Vec<Topic>>,
     progress: &'s dyn Fn(u64, Size) -> ControlFlow<()>,
     /// The size of the plan that was taken last.
     size: Size,
@@ -102,6 +106,10 @@ struct Search<'s> {
     best: Plan,
     /// The violation of the best plan.
     violation: Violation,
+    /// Whether that violation has the causal chain of a recorded run, and not only the short one of a trial.
+    is_explained: bool,
+    /// The number of steps of machines in the run of the best plan.
+    best_events: u64,
     runs: u64,
     max_runs: u64,
     /// The number of steps of machines in all runs so far.
@@ -112,7 +120,65 @@ struct Search<'s> {
     refused: SortedSet<u64>,
 }
 
+/// A plan that fails in the right way, with what its run has shown.
+struct Failing {
+    plan: Plan,
+    violation: Violation,
+    /// The number of steps of machines in its run.
+    events: u64,
+}
+
+/// The state of a search while it works on a plan with other topics.
+struct SetAside {
+    best: Failing,
+    kept_topics: Option<Vec<Topic>>,
+    /// The runs that the work on the other plan must leave.
+    reserved_runs: u64,
+}
+
 impl Search<'_> {
+    fn best_so_far(&self) -> Failing {
+        Failing { plan: self.best.clone(), violation: self.violation.clone(), events: self.best_events }
+    }
+
+    /// Makes a plan the best one.
+    fn go_on_from(&mut self, failing: Failing) {
+        self.size = Size::of_plan(&failing.plan);
+        self.best = failing.plan;
+        self.violation = failing.violation;
+        self.best_events = failing.events;
+        self.is_explained = false;
+    }
+
+    /// Lets the search work on plans with these topics until [`Search::resume`], with half of the runs that are left.
+    fn set_aside(&mut self, topics: Vec<Topic>) -> SetAside {
+        let reserved_runs = self.max_runs.saturating_sub(self.runs) / 2;
+        self.max_runs -= reserved_runs;
+        SetAside { best: self.best_so_far(), kept_topics: self.kept_topics.replace(topics), reserved_runs }
+    }
+
+    /// Returns to the plan that was set aside, with a new limit on its steps.
+    fn resume(&mut self, aside: SetAside) {
+        // A limit of no runs means that the caller has ended the search.
+        if self.max_runs > 0 {
+            self.max_runs += aside.reserved_runs;
+        }
+        self.most_events = self.events + MOST_EVENTS;
+        self.kept_topics = aside.kept_topics;
+        self.go_on_from(aside.best);
+    }
+
+    /// Whether a run of the best plan costs so much that big steps come first.
+    fn is_large(&self) -> bool {
+        self.best_events > LARGE_RUN
+    }
+
+    /// Whether a candidate has other settings than those that it must keep.
+    fn changes_kept_settings(&self, candidate: &Plan) -> bool {
+        let Some(topics) = &self.kept_topics else { return false };
+        candidate.cluster != self.whole.cluster || candidate.topics != *topics
+    }
+
     /// Whether a violation has the same cause. With bugs planted, [`Search::holds_without_bugs`] has already shown that
     /// they are the cause, so the same property is enough, whatever the signature.
     fn is_same(&self, violation: &Violation) -> bool {
@@ -177,8 +243,7 @@ impl Search<'_> {
         if (self.progress)(self.runs, self.size).is_break() {
             self.max_runs = 0;
         }
-        let changes_settings = || candidate.cluster != self.whole.cluster || candidate.topics != self.whole.topics;
-        if self.is_over() || candidate == self.best || self.keeps_settings && changes_settings() {
+        if self.is_over() || candidate == self.best || self.changes_kept_settings(&candidate) {
             return Ok(false);
         }
         let text = candidate.to_toml();
@@ -187,44 +252,46 @@ impl Search<'_> {
         if self.refused.contains(&hash) || Plan::parse(Source::new("candidate.toml", text)).is_err() {
             return Ok(false);
         }
-        let Some(violation) = unless_interrupted(self.fails(&candidate))?.flatten() else {
+        let Some(failing) = unless_interrupted(self.fails(candidate))?.flatten() else {
             self.refused.insert(hash);
             return Ok(false);
         };
-        self.size = Size::of_plan(&candidate);
         let was_small = self.is_small();
-        (self.best, self.violation) = (candidate, violation);
+        self.go_on_from(failing);
         if !was_small && self.is_small() {
             self.most_events = self.events + MOST_EVENTS_ONCE_SMALL;
         }
         Ok(true)
     }
 
-    /// The violation of a plan that fails in the same way, otherwise none.
-    fn fails(&mut self, plan: &Plan) -> Result<Option<Violation>, RunError> {
-        // The causal chain is found out only for candidates that break the same property, because most do not and it
-        // needs a recorded run.
-        let how = How { bugs: self.bugs, ends_at: self.ends_at(), until: self.horizon(plan), ..How::default() };
-        let trial = match self.run(plan, &how) {
+    /// Runs a candidate, without recording it. `None` unless it fails in the same way.
+    fn fails(&mut self, plan: Plan) -> Result<Option<Failing>, RunError> {
+        let until = self.horizon(&plan);
+        let signatures = !self.world.starts_programs();
+        let how = How { bugs: self.bugs, signatures, ends_at: self.ends_at(), until, ..How::default() };
+        let trial = match self.run(&plan, &how) {
             // A driver may crash in a candidate.
             Err(_) if plan.workloads.iter().any(|workload| workload.driver().is_some()) => return Ok(None),
             trial => trial?,
         };
         let [violations, ..] = judge(&plan.expect, trial.violations);
         // What the end of a shortened run shows, the whole run may not.
-        let is_early = |at: i64| how.until.is_none_or(|until| at < until.0 as i64);
+        let is_early = |at: i64| until.is_none_or(|until| at < until.0 as i64);
         let broken = violations.into_iter().find(|one| one.property == self.signature.property && is_early(one.at));
-        if !self.is_strict || broken.is_none() {
-            return Ok(broken);
-        }
+        let Some(broken) = broken else { return Ok(None) };
+        let violation = if self.is_strict { self.with_same_cause(&plan, broken)? } else { Some(broken) };
+        Ok(violation.map(|violation| Failing { plan, violation, events: trial.events }))
+    }
+
+    /// The violation of a candidate that has `broken` the right property. `None` if it has another cause.
+    fn with_same_cause(&mut self, plan: &Plan, broken: Violation) -> Result<Option<Violation>, RunError> {
         if !self.holds_without_bugs(plan)? {
             return Ok(None);
         }
-        if self.world.starts_brokers() {
-            return Ok(broken.filter(|violation| self.is_same(violation)));
-        }
-        self.events += RECORDING * trial.events;
-        let (violation, _) = explained(plan, self.bugs, self.ends_at(), self.world)?;
+        // The signature of a failure in a user's program comes from a recording.
+        let needs_recording = self.world.starts_programs() && !self.world.starts_brokers();
+        let violation =
+            if needs_recording { explained(plan, self.bugs, self.ends_at(), self.world)?.0 } else { Some(broken) };
         Ok(violation.filter(|violation| self.is_same(violation)))
     }
 
@@ -234,14 +301,15 @@ impl Search<'_> {
         is_prompt.then(|| plan.duration.max(Span(self.violation.at.max(0) as u64)) + PATIENCE)
     }
 
-    /// Gives the best plan's violation its event and its causal chain.
+    /// Gives the best plan's violation its whole causal chain. One of a world that starts programs has all that it can get.
     fn explain(&mut self) -> Result<(), RunError> {
-        if !self.is_strict
-            && self.violation.chain.is_empty()
-            && let (Some(violation), _) = explained(&self.best, self.bugs, self.ends_at(), self.world)?
-        {
+        if self.is_explained || self.world.starts_programs() {
+            return Ok(());
+        }
+        if let (Some(violation), _) = explained(&self.best, self.bugs, self.ends_at(), self.world)? {
             self.violation = violation;
         }
+        self.is_explained = true;
         Ok(())
     }
 

@@ -1,15 +1,24 @@
 //! The passes of shrinking, in order: those that shorten all later runs come first.
 
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::{Fault, Plan, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload};
+use tribunal_language::{Fault, Plan, Producer, Rate, RecordKeys, SizeRange, SpanRange, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::ddmin::ddmin;
 use super::seeds::with_seeds;
-use super::{SEEDS, Search, afresh, fault_subsets, merge, named, plain, record_subsets};
+use super::{SEEDS, Search, afresh, bulk, fault_subsets, few_partitions, merge, named, plain, record_subsets};
+
+/// Shrinks the best plan. A large run first loses partitions, load and time in big steps.
+pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
+    if search.is_large() && few_partitions::try_first(search, in_small_steps)? {
+        return Ok(());
+    }
+    bulk::all(search)?;
+    in_small_steps(search)
+}
 
 /// Repeats all passes until none removes anything, and tries harder if the plan is not small then.
-pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
+fn in_small_steps(search: &mut Search<'_>) -> Result<(), RunError> {
     for seeds in SEEDS {
         search.seeds = seeds;
         less(search)?;
@@ -115,11 +124,10 @@ fn steady(search: &mut Search<'_>) -> Result<(), RunError> {
 }
 
 /// The time that a run continues after the failure, so that it is not a failure of the end of the run.
-const MARGIN: Span = Span::from_millis(50);
+pub(super) const MARGIN: Span = Span::from_millis(50);
 
 /// Shortens the run to the time of its failure.
 fn end(search: &mut Search<'_>) -> Result<(), RunError> {
-    search.explain()?;
     let whole = search.best.duration;
     let seen = Span::from_millis((search.violation.at.max(0) as u64).div_ceil(1_000_000)) + MARGIN;
     let shorter = if search.violation.event.is_some() { vec![seen] } else { Vec::new() };
@@ -133,7 +141,7 @@ fn end(search: &mut Search<'_>) -> Result<(), RunError> {
     Ok(())
 }
 
-fn cut_at(plan: &mut Plan, end: Span) {
+pub(super) fn cut_at(plan: &mut Plan, end: Span) {
     plan.duration = end;
     plan.faults.retain(|fault| !matches!(fault.trigger, Trigger::At(at) if at + fault.after >= end));
     plan.workloads.retain_mut(|workload| match workload {
@@ -191,18 +199,14 @@ fn timed(search: &mut Search<'_>) -> Result<(), RunError> {
 
 /// Reduces topics to one partition. Then the number of earlier records in other partitions does not matter.
 fn partitions(search: &mut Search<'_>) -> Result<(), RunError> {
+    if search.kept_topics.is_some() {
+        return Ok(());
+    }
     for topic in 0..search.best.topics.len() {
-        if search.best.topics[topic].partitions == 1 {
-            continue;
-        }
-        let mut alone = search.best.clone();
-        let name = alone.topics[topic].name.clone();
-        let count = std::mem::replace(&mut alone.topics[topic].partitions, 1);
-        // Faults of any partition of the topic become faults of its only one.
-        let named = |text: String, index: u32| text.replace(&format!("{name}/{index}"), &format!("{name}/0"));
-        let text = (1..count).rev().fold(alone.to_toml(), named);
-        if let Ok(alone) = Plan::parse(Source::new("candidate.toml", text)) {
-            with_seeds(search, |plan| *plan = Plan { seed: plan.seed, ..alone.clone() })?;
+        if search.best.topics[topic].partitions > 1
+            && let Some(alone) = few_partitions::with_partitions(&search.best, topic, 1)
+        {
+            with_seeds(search, |plan| *plan = alone.clone())?;
         }
     }
     Ok(())
@@ -276,15 +280,19 @@ fn records(search: &mut Search<'_>) -> Result<(), RunError> {
 
 /// Lowers the rate where records cannot be listed one by one.
 fn slower(search: &mut Search<'_>) -> Result<(), RunError> {
-    let divide = |workload: &mut Workload, by: u32| {
-        if let Workload::Producer(Producer { rate: Some(rate), .. }) = workload {
-            rate.count = (rate.count / by).max(1);
-        }
-    };
-    for by in [10, 4, 2] {
-        while search.change(|plan| plan.workloads.iter_mut().for_each(|workload| divide(workload, by)))? {}
+    for divisor in [10, 4, 2] {
+        while search.change(|plan| divide_rates(plan, divisor))? {}
     }
     Ok(())
+}
+
+/// Divides the rate of each producer, down to one record in its period.
+pub(super) fn divide_rates(plan: &mut Plan, divisor: u32) {
+    for workload in &mut plan.workloads {
+        if let Workload::Producer(Producer { rate: Some(rate), .. }) = workload {
+            rate.count = (rate.count / divisor).max(1);
+        }
+    }
 }
 
 /// The workloads with only these records. A producer without records is removed.

@@ -9,7 +9,7 @@ use super::ddmin::ddmin;
 
 /// Simplifies everything except faults and records.
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
-    if search.keeps_settings {
+    if search.kept_topics.is_some() {
         return lengths(search);
     }
     cluster(search)?;

@@ -21,7 +21,10 @@ pub(super) fn records(search: &mut Search<'_>) -> Result<(), RunError> {
     if times(&listed).len() <= SIZES[SIZES.len() - 1] || listed.iter().any(is_rated) {
         return Ok(());
     }
-    search.explain()?;
+    // Recording a large run costs more than its few further steps are worth.
+    if !search.is_large() {
+        search.explain()?;
+    }
     let (sets, total) = (sets(search, &listed), times(&listed).len());
     let turns = [(0, false), (0, true)].into_iter().chain((1..search.seeds).map(|seed| (seed, seed % 3 == 2)));
     for (seed, packed) in turns {

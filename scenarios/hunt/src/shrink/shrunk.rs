@@ -13,7 +13,7 @@ use tribunal_reports::secrets::without_passwords;
 use tribunal_reports::{own_file, whole_file};
 use tribunal_world::run::{EndsAt, How, RunError, Violation, World, judge, run_caught, unless_interrupted, with_grace};
 
-use super::{MOST_EVENTS, SEEDS, Search, Size, passes, real};
+use super::{Failing, MOST_EVENTS, SEEDS, Search, Size, passes, real};
 use crate::explained;
 
 /// The result of shrinking.
@@ -52,52 +52,72 @@ pub fn shrink_while(
     world: &dyn World,
     progress: &dyn Fn(u64, Size) -> ControlFlow<()>,
 ) -> Result<Option<Shrunk>, RunError> {
-    shrink_failure(plan, bugs, EndsAt::First, max_runs, world, progress)
+    shrink_failure(plan, bugs, Aim::First, max_runs, world, progress)
 }
 
-/// The failure that the headline of a whole run names. It is the worst one, which need not be the first.
-///
-/// # Errors
-/// If the run cannot be executed.
-pub fn headline_failure(plan: &Plan, bugs: &[Bug], world: &dyn World) -> Result<EndsAt, RunError> {
-    // A second run in real time may fail in another way.
-    if world.runs_in_real_time() {
-        return Ok(EndsAt::First);
-    }
-    let trial = run_caught(world, plan, &How { bugs, explain: true, answer: true, ..How::default() })?;
+/// The failure of a plan that shrinking keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Aim {
+    /// The first one.
+    First,
+    /// The one that the headline of a whole run names. It is the worst, which need not be the first.
+    Headline,
+}
+
+/// Runs the original plan for the failure to keep. `None` if the plan does not fail.
+fn original_failure(plan: &Plan, bugs: &[Bug], aim: Aim, world: &dyn World) -> Result<Option<Failing>, RunError> {
+    // In real time a run is too slow to go on after its first failure, and no candidate would repeat a later one.
+    let wants_headline = aim == Aim::Headline && !world.runs_in_real_time();
+    let ends_at = if wants_headline { EndsAt::None } else { EndsAt::First };
+    let explain = world.starts_programs();
+    let how = How { bugs, explain, signatures: true, answer: wants_headline, ends_at, ..How::default() };
+    let trial = run_caught(world, plan, &how)?;
     let [violations, ..] = judge(&plan.expect, trial.violations);
-    let named = trial.answer.findings.first().map_or(&[][..], |headline| &headline.properties);
-    let found = named.iter().find_map(|name| violations.iter().find(|one| one.property.name() == name));
-    Ok(found.map_or(EndsAt::First, |violation| EndsAt::Property(violation.property)))
+    let named = match trial.answer.findings.first() {
+        Some(headline) if wants_headline => headline.properties.as_slice(),
+        _ => &[],
+    };
+    let of_headline = named.iter().find_map(|name| violations.iter().find(|one| one.property.name() == name));
+    let Some(violation) = of_headline.or(violations.first()) else { return Ok(None) };
+    let mut failing =
+        Failing { plan: Plan { found: None, ..plan.clone() }, violation: violation.clone(), events: trial.events };
+    if wants_headline && world.starts_programs() {
+        // A candidate ends at its violation, and what a program does later may change the signature.
+        let (ended, _) = explained(plan, bugs, EndsAt::Property(violation.property), world)?;
+        failing.violation = ended.unwrap_or(failing.violation);
+    }
+    Ok(Some(failing))
 }
 
-/// The same as [`shrink_while`], for the failure at which a run `ends_at`.
+/// The same as [`shrink_while`], for the failure that `aim` chooses.
 ///
 /// # Errors
 /// If runs cannot be executed.
 pub fn shrink_failure(
     plan: &Plan,
     bugs: &[Bug],
-    ends_at: EndsAt,
+    aim: Aim,
     max_runs: u64,
     world: &dyn World,
     progress: &dyn Fn(u64, Size) -> ControlFlow<()>,
 ) -> Result<Option<Shrunk>, RunError> {
     let started = Instant::now();
-    let (Some(violation), _) = explained(plan, bugs, ends_at, world)? else { return Ok(None) };
+    let Some(original) = original_failure(plan, bugs, aim, world)? else { return Ok(None) };
     let begin = |is_strict| Search {
         world,
         bugs,
         is_strict,
-        keeps_settings: is_users(plan),
+        kept_topics: is_users(plan).then(|| plan.topics.clone()),
         progress,
         size: Size::of_plan(plan),
-        signature: violation.signature.clone(),
+        signature: original.violation.signature.clone(),
         whole: plan,
         seeds: SEEDS[0],
         is_steady: false,
-        best: Plan { found: None, ..plan.clone() },
-        violation: violation.clone(),
+        best: original.plan.clone(),
+        violation: original.violation.clone(),
+        is_explained: false,
+        best_events: original.events,
         runs: 1,
         events: 0,
         most_events: MOST_EVENTS,
@@ -224,14 +244,27 @@ mod tests {
     }
 
     #[test]
+    fn a_large_plan_shrinks_with_few_partitions_and_keeps_its_own() {
+        let text = "name = 'loss'\nduration = '10s'\ncluster = { fault_atlas = false }\n\
+            topic = [{ name = 't', partitions = 24, replication = 3, min_insync = 2 }]\n\
+            workload = [{ kind = 'producer', topic = 't', rate = '1000/s', acks = 1 }]\n\
+            fault = [{ at = '5s', partition = { isolate = 'leader:t/0' }, heal_after = '4s' }]\n\
+            expect = { also_never = ['lost-write'] }";
+        let plan = Plan::generate(&tribunal_language::Scenario::parse(Source::new("loss.toml", text)).unwrap(), 0);
+        let shrunk = shrink(&plan, &[], 200, &KernelWorld).unwrap().unwrap();
+        assert_eq!(shrunk.plan.topics, plan.topics);
+        assert!(shrunk.after.operations <= 10 && shrunk.plan.duration < plan.duration, "{:?}", shrunk.after);
+    }
+
+    #[test]
     fn the_result_needs_the_planted_bug_and_both_searches_share_the_runs() {
         let text = include_str!("../../../catalog/fenced-broker-stays-out-of-isr.toml");
         let scenario = tribunal_language::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
         let (plan, bugs) = (Plan::generate(&scenario, 0), [Bug::from_id("KIP-841").unwrap()]);
         let world = Flawed { bugs, faults: plan.faults.len(), runs: AtomicU64::new(0) };
         let shrunk = shrink(&plan, &bugs, 40, &world).unwrap().unwrap();
-        // Each search may end with a run without the bug.
-        assert!(world.runs.load(Relaxed) <= 42, "{:?} runs", world.runs);
+        // Each search may end with a run without the bug, and one such run lies between them.
+        assert!(world.runs.load(Relaxed) <= 43, "{:?} runs", world.runs);
         assert!(holds(&shrunk.plan, &world).unwrap());
         assert!(shrunk.after.operations < shrunk.before.operations);
     }
