@@ -1,7 +1,7 @@
 //! The world that runs plans on the kernel alone.
 
 use tribunal_language::Plan;
-use tribunal_reports::{ReportError, RunFolder};
+use tribunal_reports::ReportError;
 
 use crate::capabilities::Capabilities;
 use crate::node::app::Extras;

@@ -197,7 +197,8 @@ impl<'t> Story<'t> {
     pub fn connect(&self, steps: &mut [ChainStep]) {
         let places: Vec<Option<usize>> = steps.iter().map(|step| self.index_of(step.event)).collect();
         for (n, step) in steps.iter_mut().enumerate().skip(1) {
-            step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph().happens_before(a, b));
+            step.follows =
+                matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph().happens_before(a, b));
         }
     }
 
@@ -286,18 +287,18 @@ impl<'t> Story<'t> {
 
 /// Turns all steps of a question into its chain, which has the question's anchor and evidence, and is short.
 fn chain(mut steps: Vec<ChainStep>, question: &Question<'_>) -> Vec<ChainStep> {
-        focus_on_evidence(&mut steps, question);
-        for given in &question.evidence {
-            if !steps.iter().any(|step| tells(step, given)) {
-                let index = steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s);
-                steps.insert(index, given.clone());
-            }
+    focus_on_evidence(&mut steps, question);
+    for given in &question.evidence {
+        if !steps.iter().any(|step| tells(step, given)) {
+            let index = steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s);
+            steps.insert(index, given.clone());
         }
-        if let Some(anchor) = &question.anchor {
-            let index = steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE);
-            steps.insert(index, anchor.clone());
-        }
-shortened(steps, &question.evidence)
+    }
+    if let Some(anchor) = &question.anchor {
+        let index = steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE);
+        steps.insert(index, anchor.clone());
+    }
+    shortened(steps, &question.evidence)
 }
 
 /// Removes the steps that would distract from a question's evidence. Without evidence, all steps stay.
@@ -344,7 +345,3 @@ const TELLING: [&str; 8] =
 
 /// The kinds of steps that each partition has on its own.
 const OF_A_PARTITION: [&str; 4] = ["elected", "isr-expanded", "isr-shrunk", "truncated"];
-
-
-
-

@@ -192,7 +192,7 @@ fn in_part(
     run_caught(world, &plan, &how)?;
     let trace = folder.read_trace()?;
     let run = folder.read_run()?;
- let zero_ns = run.zero_ns;
+    let zero_ns = run.zero_ns;
     let until_ns = match args.until {
         Some(until) => time_in_trace(until, &trace, &run).map_err(|error| Unseen::Wrong(Wrong::usage(error)))?,
         None => u64::MAX,
@@ -212,7 +212,7 @@ fn in_part(
     Ok(failure.unwrap_or_else(|| super::until::replay(args, request, &options, world)))
 }
 
-/// The time that `--until` names, in nanoseconds of the trace's clock. 
+/// The time that `--until` names, in nanoseconds of the trace's clock.
 fn time_in_trace(until: Until, trace: &Trace, run: &RunRecord) -> Result<u64, ReplayError> {
     match until {
         Until::After(span) => {

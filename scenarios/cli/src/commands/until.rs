@@ -60,7 +60,11 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
 
 /// Refuses a time of `--until` that is after the end of a run.
 pub(super) fn require_before_end(span: Span, run: &RunRecord) -> Result<(), ReplayError> {
-    if span.as_secs_f64() > run.end_s + ROUNDING_S { Err(ReplayError::AfterEnd { span, end_s: run.end_s }) } else { Ok(()) }
+    if span.as_secs_f64() > run.end_s + ROUNDING_S {
+        Err(ReplayError::AfterEnd { span, end_s: run.end_s })
+    } else {
+        Ok(())
+    }
 }
 
 /// A part of a run need not reach what its scenario expects.

@@ -65,7 +65,8 @@ impl<'p> Run<'p> {
     fn with_finished_run<T>(&self, measures: &Measures, explain: impl FnOnce(&FinishedRun<'_>) -> T) -> Option<T> {
         let observer = self.kernel.observer();
         // A record that has spilled to a file lacks its beginning.
-        let whole_record = if self.output.has_spilled { Some(&self.output.repeated_record) } else { observer.records.record.as_ref() };
+        let whole_record =
+            if self.output.has_spilled { Some(&self.output.repeated_record) } else { observer.records.record.as_ref() };
         Some(explain(&FinishedRun {
             plan: self.plan,
             names: &self.names,

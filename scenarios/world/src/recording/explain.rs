@@ -1,7 +1,7 @@
 //! Finds what led to a violation in a recorded run.
 
-mod evidence;
 mod chains;
+mod evidence;
 mod landmarks;
 mod lost_files;
 mod refusals;
@@ -41,7 +41,6 @@ pub(crate) struct Observations<'r> {
 }
 
 impl<'r> Observations<'r> {
-
     /// Lets explanations also name lost files and refused requests.
     pub(crate) fn with_unobserved(self, lost_files: &'r LostFiles, refusals: &'r Refusals) -> Observations<'r> {
         Observations { unobserved: Some((lost_files, refusals)), ..self }
@@ -106,10 +105,4 @@ impl<'r> Observations<'r> {
             text: told.text,
         })
     }
-
-
-
-
-
-
 }

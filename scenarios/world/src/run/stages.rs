@@ -260,7 +260,7 @@ impl<'r> Runner<'r> {
             requests,
             options,
             recovery: Recovery::default(),
- turns: Turns::default(),
+            turns: Turns::default(),
             wants_worst,
             world,
             wants_answers: reporter.wants_answers(),

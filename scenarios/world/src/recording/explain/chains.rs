@@ -141,7 +141,8 @@ impl Observations<'_> {
         let event = act.map(|place| self.events[place]);
         let first_cause = violation.cause.first().and_then(|step| self.cause(story, step, "anchor"));
         // A cause that is the violation itself does not start a chain.
-        let anchor = first_cause.filter(|step| violation.cause.len() > 1 && event.is_none_or(|event| step.event < event));
+        let anchor =
+            first_cause.filter(|step| violation.cause.len() > 1 && event.is_none_or(|event| step.event < event));
         let mut node = violation.node;
         let evidence = if let Some(act) = act {
             self.evidence(violation, act)

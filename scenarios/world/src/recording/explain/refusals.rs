@@ -59,7 +59,10 @@ impl Refusals {
             _ => None,
         });
         Refusals {
-            by_partition: SortedMap::new(), order: VecDeque::new(), count: 0, waiting: SortedSet::new(),
+            by_partition: SortedMap::new(),
+            order: VecDeque::new(),
+            count: 0,
+            waiting: SortedSet::new(),
             brokers: plan.cluster.nodes(),
             injected: injected.collect(),
             succeeded: SortedMap::new(),
@@ -82,7 +85,8 @@ impl Refusals {
             errors.push((None, first));
         }
         // Applications number their lanes as they like.
-        let is_of_quorum = conn.initiator.0 <= self.brokers && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
+        let is_of_quorum =
+            conn.initiator.0 <= self.brokers && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
         for (partition, code) in errors {
             let partition = if is_of_quorum { Some(tribunal_common::METADATA_LOG) } else { partition };
             let (api, error) = (response.api_key(), ErrorCode::from_code(code));
