@@ -2,24 +2,27 @@
 
 mod applications;
 mod log;
+mod results;
+mod samples;
 mod waits;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use self::applications::Applications;
 pub use self::applications::{AppCall, AppEvent, BlockedCall};
 pub use self::log::{OtherWait, WaitLog};
+use self::samples::{FirstPoll, Sample, Samples, SendTimes, Worst};
 use self::waits::{LongWaits, Reading};
 pub use self::waits::{SlowSend, Wait, WaitKind, Waits};
-use crate::{Entity, Names, Property, Subject, Violation};
+use crate::packed::Packed;
+use crate::partition_map::PartitionMap;
+use crate::{Names, Property, Violation};
 
 /// A send that takes longer counts as unavailable. Producers retry for minutes, so nearly every send succeeds in the end.
 const PROMPT: Span = Span::from_millis(500);
 const MILLION: u64 = 1_000_000;
-/// The most points of a measure over time.
-const POINTS: u64 = 160;
 
 /// What an objective limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,20 +102,24 @@ impl Measure {
         }
     }
 
-    fn of(self, samples: &[(Time, u64)]) -> u64 {
-        let mut values: Vec<u64> = samples.iter().map(|(_, value)| *value).collect();
+    fn of(self, samples: &[Sample]) -> u64 {
+        self.of_values(&mut Vec::from_iter(samples.iter().map(|sample| sample.value)))
+    }
+
+    /// The measure over the values of some samples, which it may reorder. 0 without any.
+    fn of_values(self, values: &mut [u64]) -> u64 {
         match self {
             _ if values.is_empty() => 0,
             Measure::Latency(rank) | Measure::Delivery(rank) => {
-                *values.select_nth_unstable((samples.len() * usize::from(rank)).div_ceil(1_000).max(1) - 1).1
+                *values.select_nth_unstable((values.len() * usize::from(rank)).div_ceil(1_000).max(1) - 1).1
             }
             Measure::Availability => values.iter().sum::<u64>() * MILLION / values.len() as u64,
-            Measure::Outage | Measure::Lag | Measure::Rebalance => values.into_iter().max().unwrap_or(0),
+            Measure::Outage | Measure::Lag | Measure::Rebalance => values.iter().copied().max().unwrap_or(0),
         }
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Reader {
     Group(Str),
     Alone(NodeId),
@@ -131,49 +138,66 @@ struct Partition {
     without_offset: i64,
     /// The furthest position of each reader.
     positions: SortedMap<Reader, i64>,
-    readers: SortedMap<Reader, Reading>,
-    sent: SortedMap<i64, Time>,
+    /// By the number of the reader.
+    readers: SortedMap<usize, Reading>,
+    sent: SendTimes,
     /// The records that were due before readers waited for them, such as those behind an earlier transaction.
-    due: SortedMap<i64, Time>,
-    /// The first poll of each offset by each reader, and the time from which that reader is measured.
-    polled: Vec<(i64, Time, Time)>,
+    due: SendTimes,
+    /// Empty unless an objective limits the delivery latency.
+    polled: Packed<FirstPoll, 3>,
 }
 
-#[derive(Clone, Debug, Default)]
-struct Samples {
-    all: Vec<(Time, u64)>,
-    /// The greatest value, with its partition and its reader.
-    worst: (u64, Option<TopicIdPartition>, Option<Reader>),
+/// A send without an outcome.
+#[derive(Clone, Copy, Debug)]
+struct OpenSend {
+    /// When its record entered a batch.
+    sent: Time,
+    partition: TopicIdPartition,
 }
 
-impl Samples {
-    fn add(&mut self, at: Time, value: u64, partition: Option<TopicIdPartition>, reader: Option<&Reader>) {
-        self.all.push((at, value));
-        if value > self.worst.0 {
-            self.worst = (value, partition, reader.cloned());
-        }
+/// A wait of an application for a record to be written.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    partition: TopicIdPartition,
+    since: Time,
+    took: Span,
+    is_acknowledged: bool,
+}
+
+impl Write {
+    fn is_prompt(self) -> bool {
+        self.is_acknowledged && self.took <= PROMPT
     }
 }
 
 /// Measures a run from what its clients report.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Objectives {
     objectives: Vec<Objective>,
     applications: Applications,
-    sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)>,
-    partitions: SortedMap<TopicIdPartition, Partition>,
-    members: SortedMap<NodeId, Str>,
+    /// Whether an objective limits the delivery latency.
+    needs_polls: bool,
+    /// Whether one limits that or the lag.
+    needs_positions: bool,
+    /// By client, and by the number of the record within it.
+    sends: IndexedMap<NodeId, SortedMap<u64, OpenSend>>,
+    partitions: PartitionMap<Partition>,
+    members: IndexedMap<NodeId, Str>,
     /// The groups whose first join is still no part of delivery latency.
     forming: Vec<Str>,
     /// When each of the others got its first assignment, or met the first fault.
     formed: SortedMap<Str, Time>,
     /// The groups that met a fault first. Their stalls count from it.
     interrupted: Vec<Str>,
-    behind: SortedMap<Reader, u64>,
+    behind: IndexedMap<Reader, u64>,
     /// By group and partition: the last owner, and since when it has not been one.
     owners: SortedMap<Owned, (NodeId, Option<Time>)>,
     latency: Samples,
+    /// A sample is 1 for a prompt send, and 0 for any other. The worst case has the nanoseconds of the slowest of those.
     prompt: Samples,
+    /// The number of those samples, and their sum.
+    counted_sends: u64,
+    prompt_sends: u64,
     outage: Samples,
     lag: Samples,
     rebalance: Samples,
@@ -184,16 +208,52 @@ pub struct Objectives {
     /// Like `behind`, with only the workload's records that were acknowledged since a reader began.
     new_lag: Vec<u64>,
     /// The place of each reader in `new_lag`.
-    numbers: SortedMap<Reader, usize>,
+    numbers: IndexedMap<Reader, usize>,
     peak_lag: Option<u64>,
 }
 
 type Owned = (Str, (Str, i32));
 
+impl Default for Objectives {
+    fn default() -> Objectives {
+        Objectives::new(Vec::new())
+    }
+}
+
 impl Objectives {
     /// Starts to measure.
     pub fn new(objectives: Vec<Objective>) -> Objectives {
-        Objectives { objectives, ..Objectives::default() }
+        let limits = |measure| objectives.iter().any(|objective| objective.measure == measure);
+        let needs_polls = objectives.iter().any(|objective| matches!(objective.measure, Measure::Delivery(_)));
+        Objectives {
+            needs_polls,
+            needs_positions: needs_polls || limits(Measure::Lag),
+            prompt: Samples::new(limits(Measure::Availability)),
+            outage: Samples::new(limits(Measure::Outage)),
+            lag: Samples::new(limits(Measure::Lag)),
+            rebalance: Samples::new(limits(Measure::Rebalance)),
+            objectives,
+            // Every run reports percentiles of its latency.
+            latency: Samples::new(true),
+            counted_sends: 0,
+            prompt_sends: 0,
+            applications: Applications::default(),
+            sends: IndexedMap::new(),
+            partitions: PartitionMap::default(),
+            members: IndexedMap::new(),
+            forming: Vec::new(),
+            formed: SortedMap::new(),
+            interrupted: Vec::new(),
+            behind: IndexedMap::new(),
+            owners: SortedMap::new(),
+            stall: None,
+            long: LongWaits::default(),
+            log: WaitLog::default(),
+            slow: Vec::new(),
+            new_lag: Vec::new(),
+            numbers: IndexedMap::new(),
+            peak_lag: None,
+        }
     }
 
     /// Measures deliveries to this group from its first assignment on, unless a fault comes first. A running group would not
@@ -218,9 +278,9 @@ impl Objectives {
         };
         match client {
             ClientObs::Send { id, partition, .. } => {
-                self.sends.insert((node, *id), (at, *partition));
+                self.sends.entry(node).or_default().insert(*id, OpenSend { sent: at, partition: *partition });
                 let awaited = self.awaited_since((node, *id), at).min(self.unplaced_since(node).unwrap_or(at));
-                let partition = self.partitions.entry(*partition).or_default();
+                let partition = self.partitions.get_or_default(*partition);
                 partition.waiting += 1;
                 // A send that is read off a request is reported late.
                 partition.silent_since.get_or_insert(at.max(partition.acknowledged));
@@ -228,7 +288,7 @@ impl Objectives {
             }
             ClientObs::Acknowledged { id, partition, offset } => {
                 self.complete(at, (node, *id), Some(*offset));
-                let own = self.partitions.entry(*partition).or_default();
+                let own = self.partitions.get_or_default(*partition);
                 match *offset {
                     ..0 => own.without_offset += 1,
                     offset => self.peak_lag = self.peak_lag.max(own.raise_lag(offset, &mut self.new_lag)),
@@ -241,11 +301,13 @@ impl Objectives {
                 self.advance(node, *partition, *offset);
             }
             ClientObs::Polled { partition, offset, .. } => {
-                self.end_stall(at, self.reader(node), *partition, *offset);
-                if self.advance(node, *partition, offset + 1) {
-                    let from =
-                        self.members.get(&node).and_then(|group| self.formed.get(group)).map_or(Time(0), |at| *at);
-                    self.partitions.entry(*partition).or_default().polled.push((*offset, at, from));
+                if let Some(&number) = self.numbers.get(&self.reader(node)) {
+                    self.end_stall(at, number, *partition, *offset);
+                }
+                if self.advance(node, *partition, offset + 1) && self.needs_polls {
+                    let formed = self.members.get(&node).and_then(|group| self.formed.get(group));
+                    let poll = FirstPoll { offset: *offset, at, measured_from: formed.copied().unwrap_or(Time(0)) };
+                    self.partitions.get_or_default(*partition).polled.push(poll);
                 }
             }
             ClientObs::PartitionsAssigned { group, partitions, .. } => {
@@ -275,9 +337,9 @@ impl Objectives {
     /// A client has stopped: it owns nothing, and its sends have failed.
     pub fn on_stop(&mut self, at: Time, node: NodeId) {
         self.owners.values_mut().filter(|(owner, _)| *owner == node).for_each(|(_, since)| _ = since.get_or_insert(at));
-        while let Some((&send, &(sent, _))) = self.sends.range((node, 0)..=(node, u64::MAX)).next() {
-            self.log.abandoned.insert((node, send.1, sent), at);
-            self.complete(at, send, None);
+        for (id, OpenSend { sent, .. }) in self.sends.get(&node).cloned().unwrap_or_default() {
+            self.log.abandoned.insert((node, id, sent), at);
+            self.complete(at, (node, id), None);
         }
         self.end_application(at, node);
         for partition in self.partitions.values_mut() {
@@ -286,18 +348,28 @@ impl Objectives {
         }
     }
 
+    /// Measures a send that has got its outcome: an offset, or none if it has failed.
+    #[inline]
     fn complete(&mut self, at: Time, send: (NodeId, u64), offset: Option<i64>) {
-        let Some((sent, id)) = self.sends.remove(&send) else { return };
+        if let Some(write) = self.end_send(at, send, offset) {
+            self.add_availability(write);
+        }
+    }
+
+    /// Measures everything about an ended send but its availability. `None` if the send was not open.
+    fn end_send(&mut self, at: Time, send: (NodeId, u64), offset: Option<i64>) -> Option<Write> {
+        let OpenSend { sent, partition: id } = self.sends.get_mut(&send.0)?.remove(&send.1)?;
         let awaited = self.awaited_since(send, sent);
         let since = self.waited_since(at, send, (sent, id));
         if since < sent {
             self.log.due.insert((send.0, send.1, sent), since);
         }
-        self.add_write(id, since, at, offset.is_some());
+        let write = Write { partition: id, since, took: at.since(since), is_acknowledged: offset.is_some() };
+        self.add_latency(write);
         if self.is_slow(at.since(since)) {
             self.slow.push(SlowSend { node: send.0, id: send.1, partition: id, since, sent, until: at, offset });
         }
-        let partition = self.partitions.entry(id).or_default();
+        let partition = self.partitions.get_or_default(id);
         partition.waiting -= 1;
         // A record that the client refuses has no partition.
         if let Some(since) = partition.silent_since.filter(|since| *since < at && id.partition >= 0) {
@@ -316,33 +388,45 @@ impl Objectives {
                 partition.due.insert(offset, since);
             }
         }
+        Some(write)
+    }
+
+    /// Adds a write to the latency, and makes it the worst case of availability if it is the slowest that is not prompt.
+    #[inline]
+    fn add_latency(&mut self, write: Write) {
+        let Write { partition, since, took, is_acknowledged } = write;
+        // A quick refusal must not improve a percentile.
+        if is_acknowledged || took > PROMPT {
+            self.latency.add(since, took.0, Some(partition), None);
+        }
+        if !write.is_prompt() && took.0 >= self.prompt.worst.sample.value {
+            let sample = Sample { at: since, value: took.0 };
+            self.prompt.worst = Worst { sample, partition: Some(partition), reader: None };
+        }
     }
 
     #[inline]
-    fn add_write(&mut self, id: TopicIdPartition, since: Time, until: Time, is_acknowledged: bool) {
-        let took = until.since(since);
-        // A quick refusal must not improve a percentile.
-        if is_acknowledged || took > PROMPT {
-            self.latency.add(since, took.0, Some(id), None);
-        }
-        let is_prompt = is_acknowledged && took <= PROMPT;
-        self.prompt.all.push((since, is_prompt.into()));
-        if !is_prompt && took.0 >= self.prompt.worst.0 {
-            self.prompt.worst = (took.0, Some(id), None);
-        }
+    fn add_availability(&mut self, write: Write) {
+        let value = u64::from(write.is_prompt());
+        self.prompt.keep(Sample { at: write.since, value });
+        self.counted_sends += 1;
+        self.prompt_sends += value;
     }
 
+    /// Ends every send and every wait of an application, as if they had failed at the end of the run.
     fn complete_all(&mut self, end: Time) {
-        while let Some(&send) = self.sends.keys().next() {
-            self.complete(end, send, None);
+        let open = self.sends.iter().flat_map(|(node, sends)| sends.keys().map(|id| (*node, *id)));
+        for send in Vec::from_iter(open) {
             // A send that could still be acknowledged promptly is neither available nor unavailable.
-            self.prompt.all.pop_if(|(since, _)| end.since(*since) <= PROMPT);
+            if let Some(write) = self.end_send(end, send, None).filter(|write| write.took > PROMPT) {
+                self.add_availability(write);
+            }
         }
         self.end_applications(end);
     }
 
     fn grown(&mut self, at: Time, id: TopicIdPartition, end: i64) {
-        let partition = self.partitions.entry(id).or_default();
+        let partition = self.partitions.get_or_default(id);
         if end <= partition.end {
             return;
         }
@@ -362,11 +446,11 @@ impl Objectives {
     /// Returns whether the reader has not been this far before. Only objectives need that.
     #[inline]
     fn advance(&mut self, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
-        if self.objectives.is_empty() {
+        if !self.needs_positions {
             return false;
         }
         let reader = self.reader(node);
-        let partition = self.partitions.entry(id).or_default();
+        let partition = self.partitions.get_or_default(id);
         let before = partition.positions.get(&reader).copied();
         if before >= Some(to) {
             return false;
@@ -386,83 +470,27 @@ impl Objectives {
                 self.rebalance.add(*since, end.since(*since).0, None, Some(&Reader::Group(group.clone())))
             });
         }
-        let mut delivery = Samples::default();
-        for (id, partition) in &self.partitions {
-            let due = |offset: &i64| partition.due.get(offset).or(partition.sent.get(offset)).copied();
-            for (sent, polled) in
-                partition.polled.iter().filter_map(|(offset, at, from)| Some((due(offset)?.max(*from), at)))
-            {
-                delivery.add(sent, polled.since(sent).0, Some(*id), None);
+        let mut delivery = Samples::new(true);
+        for (id, partition) in self.partitions.iter() {
+            for poll in partition.polled.iter() {
+                let Some(due) = partition.due.get(poll.offset).or_else(|| partition.sent.get(poll.offset)) else {
+                    continue;
+                };
+                let since = due.max(poll.measured_from);
+                delivery.add(since, poll.at.since(since).0, Some(id), None);
             }
         }
         let measured = |objective: &Objective| {
             let samples = match objective.measure {
-                Measure::Latency(_) => &mut self.latency,
-                Measure::Delivery(_) => &mut delivery,
-                Measure::Availability => &mut self.prompt,
-                Measure::Outage => &mut self.outage,
-                Measure::Lag => &mut self.lag,
-                Measure::Rebalance => &mut self.rebalance,
+                Measure::Latency(_) => &self.latency,
+                Measure::Delivery(_) => &delivery,
+                Measure::Availability => &self.prompt,
+                Measure::Outage => &self.outage,
+                Measure::Lag => &self.lag,
+                Measure::Rebalance => &self.rebalance,
             };
             objective.measured(samples, names)
         };
         self.objectives.iter().map(measured).collect()
-    }
-}
-
-impl Objective {
-    fn measured(self, Samples { all, worst: (_, partition, reader) }: &mut Samples, names: &Names) -> Measured {
-        all.sort_unstable();
-        let Objective { measure, allowed } = self;
-        let (value, is_least) = (measure.of(all), measure == Measure::Availability);
-        let width = all.first().zip(all.last()).map_or(0, |(first, last)| last.0.since(first.0).0 / POINTS) + 1;
-        let series =
-            all.chunk_by(|a, b| a.0.0 / width == b.0.0 / width).map(|slice| (slice[0].0, measure.of(slice))).collect();
-        let longest_miss =
-            || all.chunk_by(|a, b| a.1 == b.1).max_by_key(|same| (same[0].1 == 0, same.len())).map(|same| &same[0]);
-        let worst = if is_least { longest_miss() } else { all.iter().max_by_key(|sample| sample.1) };
-        let violation =
-            worst.filter(|_| if is_least { value < allowed } else { value > allowed }).map(|&(at, worst)| {
-                let whose = match (&*reader, *partition) {
-                    (Some(Reader::Group(group)), _) => format!(" in group {group}"),
-                    (Some(Reader::Alone(node)), _) => format!(" for {}", names.of_node(*node)),
-                    (None, Some(id)) if id.partition >= 0 => format!(" on {}", names.of_partition(id)),
-                    (None, id) => {
-                        id.and_then(|id| names.of_topic(id)).map_or(String::new(), |topic| format!(" on {topic}"))
-                    }
-                };
-                let ((value, unit), (allowed, _), bound) =
-                    (measure.shown(value), measure.shown(allowed), if is_least { "at least" } else { "at most" });
-                let detail = format!(
-                    "{}: measured {value} {unit}, allowed {bound} {allowed} {unit}; worst at {} s{whose}",
-                    measure.name(),
-                    names.seconds(at)
-                );
-                // The fault that causes a wait may come after its start.
-                let waited = match measure {
-                    Measure::Availability => PROMPT,
-                    Measure::Lag => Span::ZERO,
-                    _ => Span(worst),
-                };
-                Violation {
-                    property: measure.property(),
-                    partition: *partition,
-                    at: at + waited,
-                    node: None,
-                    detail,
-                    cause: Vec::new(),
-                    subjects: if let Some(Reader::Group(group)) = reader {
-                        vec![Subject::of(Entity::Group(group.clone()))]
-                    } else {
-                        Vec::new()
-                    },
-                }
-            });
-        let onset = worst.and_then(|worst| match measure {
-            Measure::Lag => all.iter().rfind(|sample| sample.0 < worst.0 && sample.1 <= worst.1 / 20).or(all.first()),
-            _ => Some(worst),
-        });
-        let onset = onset.map_or(Time(0), |sample| sample.0);
-        Measured { objective: self, cases: all.len() as u64, value, series, onset, violation }
     }
 }

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
-use super::{Objectives, OtherWait, PROMPT, WaitKind};
+use super::{Objectives, OtherWait, PROMPT, WaitKind, Write};
 
 /// The longest start of a client that counts as no wait. The first transactional producer waits until `__transaction_state` is
 /// created, which it would not do in a running cluster.
@@ -65,7 +65,7 @@ pub struct BlockedCall {
 
 #[derive(Debug, Default)]
 pub(super) struct Applications {
-    all: SortedMap<NodeId, Application>,
+    all: IndexedMap<NodeId, Application>,
     pub(super) first_fault: Option<Time>,
     pub(super) longest_call: Option<BlockedCall>,
     pub(super) failed_clients: u64,
@@ -143,7 +143,7 @@ impl Objectives {
         }
         // The records of a transaction are not written until it has committed. The commit first waits for their sends, which
         // are measured already. The requests of a program do not say which of its producers commits.
-        let written_last = || self.partitions.iter().max_by_key(|(_, one)| one.acknowledged).map(|(id, _)| *id);
+        let written_last = || self.partitions.iter().max_by_key(|(_, one)| one.acknowledged).map(|(id, _)| id);
         if call == AppCall::CommitTransaction
             && let Some(id) = app.partition.or_else(written_last)
         {
@@ -168,9 +168,12 @@ impl Objectives {
 
     /// Counts a wait like a send, if it is not prompt: a short one must not improve a percentile. Returns whether it counts.
     fn add_slow_write(&mut self, wait: OtherWait) -> bool {
-        let is_slow = wait.until.since(wait.since) > PROMPT;
+        let took = wait.until.since(wait.since);
+        let is_slow = took > PROMPT;
         if is_slow {
-            self.add_write(wait.partition, wait.since, wait.until, false);
+            let write = Write { partition: wait.partition, since: wait.since, took, is_acknowledged: false };
+            self.add_latency(write);
+            self.add_availability(write);
             self.log.others.push(wait);
         }
         is_slow
@@ -185,7 +188,8 @@ impl Objectives {
     }
 
     pub(super) fn fail(&mut self, at: Time, (node, send): (NodeId, u64)) {
-        let is_new = self.sends.get(&(node, send)).is_some_and(|(sent, _)| *sent == at);
+        let open = self.sends.get(&node).and_then(|sends| sends.get(&send));
+        let is_new = open.is_some_and(|open| open.sent == at);
         match self.applications.all.get_mut(&node) {
             Some(app) if is_new && !app.due.is_empty() && !app.passed.contains_key(&send) => {
                 app.failed_at_once.push(send);

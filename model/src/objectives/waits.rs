@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
-use super::{BlockedCall, Measure, Objectives, PROMPT, Partition, Reader, Samples};
+use super::{BlockedCall, MILLION, Measure, Objectives, PROMPT, Partition, Reader, Worst};
 
 /// The waits of a run's workload. Each is `None` without a sample.
 #[derive(Clone, Debug)]
@@ -135,13 +135,13 @@ impl Objectives {
     /// Only a reader's first position counts, so that a group's start is no stall but its later rebalances are.
     pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64, is_reset: bool) {
         let reader = self.reader(node);
-        let partition = self.partitions.entry(id).or_default();
-        let number = *self.numbers.entry(reader.clone()).or_insert(self.new_lag.len());
+        let partition = self.partitions.get_or_default(id);
+        let number = *self.numbers.entry(reader).or_insert(self.new_lag.len());
         self.new_lag.resize(self.numbers.len(), 0);
         let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
         let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
         let first = Reading { last, next_send: None, position: offset, unpolled: VecDeque::new(), number };
-        let reading = partition.readers.entry(reader).or_insert(first);
+        let reading = partition.readers.entry(number).or_insert(first);
         reading.lower_lag(offset, &mut self.new_lag);
         if is_reset {
             reading.position = offset;
@@ -149,15 +149,16 @@ impl Objectives {
         self.peak_lag.get_or_insert(0);
     }
 
-    pub(super) fn end_stall(&mut self, at: Time, reader: Reader, id: TopicIdPartition, offset: i64) {
-        let partition = self.partitions.entry(id).or_default();
+    /// The reader with this number has polled an offset.
+    pub(super) fn end_stall(&mut self, at: Time, reader: usize, id: TopicIdPartition, offset: i64) {
+        let partition = self.partitions.get_or_default(id);
         let Some(reading) = partition.readers.get_mut(&reader) else { return };
         reading.lower_lag(offset + 1, &mut self.new_lag);
         let (last, next_send) = (std::mem::replace(&mut reading.last, at), reading.next_send.take());
         if self.stall.is_some_and(|longest| at.since(last) <= longest.length.min(LONG)) {
             return;
         }
-        let Some(sent) = next_send.into_iter().chain(partition.sent.get(&offset).copied()).min() else { return };
+        let Some(sent) = next_send.into_iter().chain(partition.sent.get(offset)).min() else { return };
         let since = sent.max(last);
         self.long.add(WaitKind::Read, id, since, at);
         if self.stall.is_none_or(|longest| longest.length < at.since(since)) {
@@ -169,7 +170,7 @@ impl Objectives {
     pub fn end_stalls(&mut self, end: Time) {
         let open = self.partitions.iter().flat_map(|(id, partition)| {
             partition.readers.iter().map(move |(reader, reading)| {
-                (reader.clone(), *id, reading.unpolled.front().map_or(reading.position, |first| *first))
+                (*reader, id, reading.unpolled.front().map_or(reading.position, |first| *first))
             })
         });
         for (reader, id, offset) in open.collect::<Vec<_>>() {
@@ -186,7 +187,7 @@ impl Objectives {
 
     /// When the oldest record without an outcome entered a batch.
     pub fn oldest_send(&self) -> Option<Time> {
-        self.sends.values().map(|(sent, _)| *sent).min()
+        self.sends.values().flat_map(SortedMap::values).map(|open| open.sent).min()
     }
 
     /// When the last of [`Waits::slow`] got its outcome.
@@ -197,20 +198,20 @@ impl Objectives {
     /// The waits of a run that ends at `end`. A send without an outcome counts with the time until then.
     pub fn waits(&mut self, end: Time) -> Waits {
         self.complete_all(end);
-        let Samples { all, worst: (longest, partition, _) } = &self.outage;
-        let since = all.iter().find(|(_, length)| length == longest).map(|(since, _)| *since);
-        let sends = &self.latency.all;
+        let Worst { sample, partition, .. } = self.outage.worst;
+        let mut latencies = Vec::from_iter(self.latency.iter().map(|sample| sample.value));
         Waits {
-            outage: since.zip(*partition).map(|(since, partition)| Wait { partition, since, length: Span(*longest) }),
+            outage: partition.map(|partition| Wait { partition, since: sample.at, length: Span(sample.value) }),
             stall: self.stall,
-            availability: (!self.prompt.all.is_empty()).then(|| Measure::Availability.of(&self.prompt.all)),
+            availability: (self.prompt_sends * MILLION).checked_div(self.counted_sends),
             blocked: self.applications.longest_call,
             failed_clients: self.applications.failed_clients,
             unsent: self.applications.unsent,
             slow: self.slow.clone(),
             lag: self.peak_lag,
             long: self.long.0.iter().map(|((kind, _), wait)| (*kind, *wait)).collect(),
-            send: (!sends.is_empty()).then(|| [500, 990].map(|rank| Span(Measure::Latency(rank).of(sends)))),
+            send: (!latencies.is_empty())
+                .then(|| [500, 990].map(|rank| Span(Measure::Latency(rank).of_values(&mut latencies)))),
         }
     }
 }

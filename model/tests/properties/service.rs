@@ -1,5 +1,6 @@
 //! Service during faults: for each promise, a cluster that keeps it, or has an excuse, and one that does not.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use tribunal_common::{ClientObs, METADATA_LOG, Obs, QuorumRole, TopicIdPartition, TransactionState};
@@ -20,6 +21,8 @@ struct World {
     high_watermark: i64,
     min_insync: Option<i32>,
     segments: Vec<(i64, u64)>,
+    /// How often a look has asked for the high watermark of a partition.
+    partition_questions: Cell<u32>,
 }
 
 impl Scene for World {
@@ -36,6 +39,7 @@ impl Scene for World {
         self.told.get(&node).copied()
     }
     fn high_watermark(&self, _: NodeId, _: TopicIdPartition) -> Option<i64> {
+        self.partition_questions.update(|count| count + 1);
         Some(self.high_watermark)
     }
     fn min_insync(&self, _: NodeId, _: TopicIdPartition) -> Option<i32> {
@@ -613,6 +617,65 @@ fn a_committed_record_has_reached_min_insync_replicas() {
         cluster.tells(2, Obs::LogOpened { log: ORDERS, start: 0, kept: 0 });
     };
     assert_eq!(commits(&loses_it), None);
+}
+
+#[test]
+fn kafka_before_3_7_owes_copies_only_to_acks_all() {
+    // The leader alone is in sync when it exposes the record. These followers have it when the producer is told.
+    let acknowledges = |producer: u32, followers: &[u32]| {
+        let mut cluster = Cluster::new();
+        cluster.service.set_strict_min_insync(false);
+        cluster.service.set_topic(ORDERS.topic, TopicFacts { min_insync: 2, kept: None });
+        for obs in [committed(2, 1, 1, &[1]), append(0, 1), crate::common::exposes(1)] {
+            cluster.tells(1, obs);
+        }
+        followers.iter().for_each(|&follower| cluster.tells(follower, append(0, 1)));
+        cluster.tells(producer, Obs::Client(ClientObs::Acknowledged { id: 0, partition: ORDERS, offset: 0 }));
+        cluster.looks(1).pop().map(|found| (found.property, found.detail))
+    };
+    let detail = "orders/0: b8 gets offset 0 acknowledged with acks=all, which has reached only b1, and min.insync.replicas is 2";
+    assert_eq!(acknowledges(PRODUCER, &[]), Some((Property::MinInsyncHeld, detail.to_owned())));
+    assert_eq!(acknowledges(PRODUCER, &[2]), None);
+    assert_eq!(acknowledges(PRODUCER + 1, &[]), None, "acks=1 promises no copies");
+}
+
+/// A cluster whose partition has one committed record, in a segment that is due at an age of 7 s.
+fn idle_with_one_record() -> Cluster {
+    let mut cluster = Cluster::new();
+    let kept = Kept { oldest: Some(Span::from_secs(7)), ..Kept::default() };
+    cluster.service.set_topic(ORDERS.topic, TopicFacts { min_insync: 1, kept: Some(kept) });
+    appends_on_all(&mut cluster);
+    cluster.tells(1, crate::common::exposes(1));
+    cluster.world.high_watermark = 1;
+    cluster.world.segments = vec![(0, 80)];
+    cluster
+}
+
+#[test]
+fn an_idle_partition_is_not_looked_at_again() {
+    let mut cluster = idle_with_one_record();
+    assert_eq!(cluster.looks(1), []);
+    assert!(cluster.world.partition_questions.take() > 0);
+    assert_eq!(cluster.looks(7), []);
+    assert_eq!(cluster.world.partition_questions.get(), 0);
+}
+
+#[test]
+fn the_segment_of_an_idle_partition_becomes_too_old() {
+    let found = idle_with_one_record().looks(20);
+    let found = Vec::from_iter(found.iter().map(|violation| (violation.property, violation.at)));
+    assert_eq!(found, [(Property::RetainedAsSet, Time::from_millis(14_000))]);
+}
+
+#[test]
+fn a_follower_of_an_idle_partition_is_due_once_it_is_unfenced() {
+    let mut cluster = Cluster::new();
+    cluster.tells(1, Obs::BrokerRegistered { offset: 9, broker: 3, epoch: 9 });
+    cluster.tells(1, committed(2, 1, 1, &[1, 2]));
+    assert_eq!(cluster.looks(2), []);
+    cluster.tells(1, Obs::BrokerUnfenced { offset: 10, broker: 3 });
+    let detail = "orders/0: b3 has held everything below high watermark 0 for 6s, and is not in the ISR";
+    cluster.breaks(Property::FollowerRejoins, detail);
 }
 
 #[test]

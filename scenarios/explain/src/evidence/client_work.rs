@@ -1,7 +1,7 @@
 //! The transactions and polls of clients that took long enough to explain a stall.
 
 use tribunal_common::{ClientObs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 
 /// Shorter ones are forgotten when they end.
 pub(crate) const NOTICEABLE: Span = Span::from_millis(500);
@@ -31,10 +31,10 @@ pub(crate) struct Poll {
 
 #[derive(Default)]
 pub(crate) struct ClientWork {
-    open: SortedMap<NodeId, Transaction>,
+    open: IndexedMap<NodeId, Transaction>,
     long_transactions: Vec<Transaction>,
     /// Each member of a group, with the poll that it works on.
-    members: SortedMap<NodeId, Option<Poll>>,
+    members: IndexedMap<NodeId, Option<Poll>>,
     long_polls: Vec<Poll>,
 }
 

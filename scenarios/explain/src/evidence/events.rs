@@ -39,6 +39,8 @@ pub struct Events {
     pub apps: Vec<(Time, String, AppChange)>,
     /// The starts and stops among `all`.
     pub(crate) lifecycles: Vec<(Time, NodeId, Lifecycle)>,
+    /// The places in `all` of each partition's changes.
+    changes: SortedMap<TopicIdPartition, Vec<usize>>,
     /// Every broker reports each record of the metadata log, and again after a restart.
     metadata_offsets: SortedSet<i64>,
     errors: SortedMap<ClientError, Time>,
@@ -50,9 +52,9 @@ impl Events {
         match obs {
             Obs::Client(client) => self.work.observe(at, node, client),
             Obs::Appended { log, .. } => self.produces.appended(at, node, *log),
-            Obs::PartitionCommitted { state, .. } => {
-                let change = before.map(|before| What::Changed(Box::new([before.clone(), state.clone()])));
-                self.all.extend(change.map(|what| Event { at, node, what }));
+            Obs::PartitionCommitted { state, .. } if let Some(before) = before => {
+                self.changes.entry(state.partition).or_default().push(self.all.len());
+                self.all.push(Event { at, node, what: What::Changed(Box::new([before.clone(), state.clone()])) });
             }
             _ => {}
         }
@@ -120,8 +122,9 @@ impl Events {
 
     /// Each change of a partition's state, with the states before and after it.
     pub fn changes(&self, id: TopicIdPartition) -> impl Iterator<Item = (Time, &[PartitionState; 2])> {
-        self.all.iter().filter_map(move |event| match &event.what {
-            What::Changed(states) if states[0].partition == id => Some((event.at, &**states)),
+        let events = self.changes.get(&id).into_iter().flatten().map(|place| &self.all[*place]);
+        events.filter_map(|event| match &event.what {
+            What::Changed(states) => Some((event.at, &**states)),
             _ => None,
         })
     }

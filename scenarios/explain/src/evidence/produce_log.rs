@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use tribunal_client::{Producer, ProducerConfig};
 use tribunal_common::{FlushPolicy, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId, SortedMap, Span, Time};
+use tribunal_contract::{ConnId, IndexedMap, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::Broker;
 use tribunal_model::{Names, Objectives};
 use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
@@ -48,7 +48,7 @@ impl Request {
     /// The batches and settings of a Produce request. `None` with `acks=0`, for which no send waits, and for a request without
     /// batches, with an unknown topic or with a batch that cannot be read.
     pub fn new(request: &ProduceRequest, names: &Names) -> Option<Request> {
-        let mut batches = Vec::new();
+        let mut batches = Vec::with_capacity(request.topic_data.iter().map(|topic| topic.partition_data.len()).sum());
         for topic_data in &request.topic_data {
             let topic =
                 if topic_data.topic_id.is_zero() { names.id_of(&topic_data.name)? } else { topic_data.topic_id };
@@ -125,7 +125,9 @@ pub(crate) struct Blocked {
 #[derive(Default)]
 pub struct ProduceLog {
     /// The requests under way from each client to each broker, the oldest first.
-    open: SortedMap<[NodeId; 2], VecDeque<Request>>,
+    open: IndexedMap<[NodeId; 2], VecDeque<Request>>,
+    /// For each broker: the clients of which it may be serving a request.
+    served_clients: IndexedMap<NodeId, SortedSet<NodeId>>,
     /// In the order of their ends. The first `kept` stay.
     ended: Vec<([NodeId; 2], Request)>,
     kept: usize,
@@ -163,6 +165,7 @@ impl ProduceLog {
         let crc = first.and_then(|bytes| BatchHeader::parse(bytes).ok()).map(|header| header.crc);
         let is_it = |own: &Request| own.conn == Some(conn) && own.arrived.is_none() && Some(own.batches[0].crc) == crc;
         self.find(link(conn), is_it).into_iter().for_each(|own| own.arrived = Some(at));
+        self.note_arrival(link(conn));
     }
 
     /// A broker of the kernel sends a response.
@@ -194,6 +197,7 @@ impl ProduceLog {
 
     /// A request arrives at the proxy of a real broker. That of a built-in client is known already; that of a library is added.
     fn proxied_request(&mut self, at: Time, link: [NodeId; 2], request: Request) {
+        self.note_arrival(link);
         if let Some(known) = self.find(link, |known| known.arrived.is_none() && known.is_like(&request)) {
             known.arrived = Some(at).max(known.sent);
             return;
@@ -229,19 +233,23 @@ impl ProduceLog {
     #[inline]
     pub(crate) fn appended(&mut self, at: Time, broker: NodeId, id: TopicIdPartition) {
         if self.has_transactions {
-            for request in self.in_service(broker).filter(|request| request.batch(id).is_some()) {
-                request.appended.get_or_insert(at);
-            }
+            self.for_each_in_service(broker, |request| {
+                if request.appended.is_none() && request.batch(id).is_some() {
+                    request.appended = Some(at);
+                }
+            });
         }
     }
 
     /// A broker has handled the end of a sync.
     pub fn synced(&mut self, at: Time, node: NodeId, broker: &Broker) {
-        for batch in self.in_service(node).flat_map(|request| &mut request.batches) {
-            let replica = broker.replicas().and_then(|all| all.get(batch.partition));
-            let flushing = replica.filter(|replica| replica.flush == FlushPolicy::EveryWrite);
-            batch.syncs.extend(flushing.map(|replica| (at, replica.own_end())));
-        }
+        let Some(replicas) = broker.replicas() else { return };
+        self.for_each_in_service(node, |request| {
+            for batch in &mut request.batches {
+                let flushing = replicas.get(batch.partition).filter(|replica| replica.flush == FlushPolicy::EveryWrite);
+                batch.syncs.extend(flushing.map(|replica| (at, replica.own_end())));
+            }
+        });
     }
 
     /// A built-in producer has had a step.
@@ -291,10 +299,20 @@ impl ProduceLog {
         self.open.get_mut(&link)?.iter_mut().find(|request| is_it(request))
     }
 
-    /// A broker serves the requests of a connection one after the other.
-    fn in_service(&mut self, broker: NodeId) -> impl Iterator<Item = &mut Request> {
-        let own = self.open.iter_mut().filter(move |(link, _)| link[1] == broker);
-        own.filter_map(|(_, requests)| requests.iter_mut().find(|request| request.is_at_broker()))
+    /// A request of a client has reached a broker.
+    fn note_arrival(&mut self, [client, broker]: [NodeId; 2]) {
+        self.served_clients.entry(broker).or_default().insert(client);
+    }
+
+    /// Visits the request that a broker is serving for each client. It serves those of a connection one after the other.
+    fn for_each_in_service(&mut self, broker: NodeId, mut visit: impl FnMut(&mut Request)) {
+        let Some(clients) = self.served_clients.get_mut(&broker) else { return };
+        clients.retain(|&client| {
+            let mut requests = self.open.get_mut(&[client, broker]).into_iter().flatten();
+            let Some(served) = requests.find(|request| request.is_at_broker()) else { return false };
+            visit(served);
+            true
+        });
     }
 
     fn end_while(&mut self, at: Time, link: [NodeId; 2], has_ended: impl Fn(&Request) -> bool) {

@@ -149,7 +149,7 @@ impl Judge<Node> for Observer {
             events.lifecycle(at, node, change);
         }
         let is_start = matches!(change, Lifecycle::Started(_));
-        if !is_start && self.has_replicas(node) {
+        if !is_start && self.known.has_replicas(node) {
             self.tallies.safer.stopped(at, self.outside.real.as_ref().and_then(|real| real.last_deletion()));
         }
         if self.reports_own_lifecycle(node) {
@@ -178,10 +178,6 @@ impl Observer {
         }
     }
 
-    fn has_replicas(&self, node: NodeId) -> bool {
-        self.known.partitions.values().any(|state| state.replicas.contains(&(node.0 as i32)))
-    }
-
     /// Whether this is a real broker that says itself when it starts and ends, in order with its observations.
     fn reports_own_lifecycle(&self, node: NodeId) -> bool {
         self.hears_real_brokers()
@@ -204,7 +200,7 @@ impl Observer {
         self.outside.external.iter().for_each(|external| external.borrow_mut().see_stop(node));
         self.rules.iter_mut().for_each(|rules| rules.on_stop(node));
         self.beliefs.on_stop(node);
-        self.known.eligible.stopped(node, &self.known.partitions);
+        self.known.stopped(node);
         self.checks.on_stop(at, node, self.clients.ended(at, node), change == Lifecycle::PowerLost);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::kernel::observer::eligible::Eligible;
@@ -14,12 +14,14 @@ pub(crate) struct KnownCluster {
     pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionState>,
     /// The replicas out of the ISR that can still be elected.
     pub(crate) eligible: Eligible,
+    /// The nodes that any committed state has named as a replica. Clients are never among them.
+    holders: SortedSet<i32>,
     /// The topics that were deleted.
     pub(crate) gone: SortedSet<Uuid>,
     /// The coordinator of each partition of `__consumer_offsets`, with the leader epoch.
     pub(super) coordinators: SortedMap<i32, (i32, NodeId)>,
     /// The coordinator of each transactional id, as the last one to report about it.
-    pub(super) transaction_coordinators: SortedMap<Str, NodeId>,
+    pub(super) transaction_coordinators: IndexedMap<Str, NodeId>,
     /// The generation that each group has reported last.
     generations: SortedMap<Str, i32>,
 }
@@ -70,16 +72,24 @@ impl KnownCluster {
         if self.gone.contains(&state.partition.topic) {
             return None;
         }
-        match self.partitions.get_mut(&state.partition) {
-            Some(known) if known.partition_epoch >= state.partition_epoch => None,
-            Some(known) => {
-                self.eligible.committed(known, state);
-                Some(std::mem::replace(known, state.clone()))
-            }
-            None => {
-                self.partitions.insert(state.partition, state.clone());
-                None
-            }
+        if self.partitions.get(&state.partition).is_some_and(|known| known.partition_epoch >= state.partition_epoch) {
+            return None;
         }
+        self.holders.extend(&state.replicas);
+        let before = self.partitions.insert(state.partition, state.clone())?;
+        self.eligible.committed(&before, state);
+        Some(before)
+    }
+
+    /// Whether a node is a replica of some partition.
+    pub(super) fn has_replicas(&self, node: NodeId) -> bool {
+        let id = node.0 as i32;
+        self.holders.contains(&id) && self.partitions.values().any(|state| state.replicas.contains(&id))
+    }
+
+    /// Notes that the process of a node has ended.
+    pub(super) fn stopped(&mut self, node: NodeId) {
+        let partitions = if self.has_replicas(node) { &self.partitions } else { &BTreeMap::new() };
+        self.eligible.stopped(node, partitions);
     }
 }

@@ -42,9 +42,8 @@ impl Observer {
             external.borrow_mut().see_observation(at, speaker, obs);
             external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
         }
-        while !self.checks.found.violations.is_empty() {
-            let first = self.checks.found.violations.remove(0);
-            self.broken(first);
+        if !self.checks.found.violations.is_empty() {
+            std::mem::take(&mut self.checks.found.violations).into_iter().for_each(|violation| self.broken(violation));
         }
     }
 

@@ -144,7 +144,7 @@ impl Observer {
                 self.checks.on_start(at, node);
             }
             News::Ended { power_lost } => {
-                self.known.eligible.stopped(node, &self.known.partitions);
+                self.known.stopped(node);
                 self.checks.on_stop(at, node, Vec::new(), power_lost);
             }
             News::Exited => {}
@@ -182,7 +182,12 @@ impl Observer {
             reported.clients.weak.insert(partition);
             let seen = Seen { at, node: ACKS_ONE, speaker: ACKS_ONE, obs, auditor: None, truth };
             Check::observe(&mut self.checks.excuses, &seen, &mut self.checks.found);
-        } else if let Err(violation) = self.checks.invariants.observe(at, ACKS_ALL, obs) {
+            return;
+        }
+        if let Some(service) = &mut self.checks.service {
+            service.observe(at, ACKS_ALL, obs, truth);
+        }
+        if let Err(violation) = self.checks.invariants.observe(at, ACKS_ALL, obs) {
             self.found(*violation);
         }
     }

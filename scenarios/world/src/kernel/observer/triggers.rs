@@ -112,8 +112,8 @@ impl Armed {
             }
             (Condition::Fetch { .. }, Obs::Appended { log, .. }) => {
                 // Only followers count, because a follower appends what it has fetched.
-                let leads = scene.partitions.get(log).is_some_and(|state| state.leader == node.0 as i32);
-                (ours(log) && !leads, node)
+                let leads = || scene.partitions.get(log).is_some_and(|state| state.leader == node.0 as i32);
+                (ours(log) && !leads(), node)
             }
             (Condition::HighWatermark { at_least, .. }, Obs::HighWatermark { partition, value, leader: true }) => {
                 return (ours(partition) && *value >= *at_least as i64).then_some(node);
