@@ -167,7 +167,6 @@ impl Run<'_> {
                 listeners.any(|listener| listener.in_order) || !self.outboxes.is_empty(),
                 "an outbox, or a listener with `in_order`",
             ),
-            Property::MinInsyncHeld => (plan.cluster.has_strict_min_insync(), "`strict_min_insync`"),
             Property::NonmonotonicSend => (!promises.ordered.is_empty() || seen(ObsKind::TransactionBegun), ORDERED),
             Property::OwnProperty => (self.test.has_watches, "a property of a Rust test"),
             Property::ReplicasSpread => (
