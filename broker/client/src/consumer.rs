@@ -13,7 +13,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Effects, Event, NodeId, SortedMap, TimerId};
+use tribunal_contract::{Derived, Effects, Event, NodeId, SortedMap, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 use tribunal_records::{Header, TimestampType};
 
@@ -60,6 +60,8 @@ pub struct Consumer {
     renewed: bool,
     /// The number of paused partitions.
     paused: u32,
+    /// How often a position has been lost or set, as opposed to moved on by records.
+    pub(crate) position_changes: Derived<u64>,
     /// `client.rack`.
     rack: Option<Str>,
     /// Whether lookups and validations of positions have to wait.
@@ -120,6 +122,7 @@ impl Consumer {
             holding: VecDeque::new(),
             renewed: false,
             paused: 0,
+            position_changes: Derived::default(),
             rack: None,
             holds_positions: false,
             config,
@@ -131,6 +134,7 @@ impl Consumer {
     pub fn assign<F: Fx>(&mut self, partitions: &[(Str, i32)], io: &mut ClientIo<'_, F>) {
         let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.partitions.clear();
+        *self.position_changes += 1;
         self.paused = 0;
         self.todo.clear();
         self.holding.clear();
@@ -171,6 +175,7 @@ impl Consumer {
             return;
         }
         self.drop_fetched(source);
+        *self.position_changes += 1;
         let partition = &mut self.partitions[source as usize];
         partition.announce = Announce::Assigned;
         partition.high_watermark = None;

@@ -13,10 +13,12 @@
 //! | files with a page cache, and the promise of a sync | `disk.rs` |
 //! | how a machine is compiled once for all worlds | `erased.rs` |
 //! | the maps and sets of private state | `sorted/mod.rs` |
+//! | state that is left out of equality | `derived.rs` |
 //! | points in time and lengths of time | `time.rs` |
 //!
 //! It knows neither Kafka nor a simulator.
 
+mod derived;
 mod disk;
 mod effects;
 mod erased;
@@ -25,6 +27,7 @@ mod machine;
 pub mod sorted;
 mod time;
 
+pub use derived::Derived;
 pub use disk::{Disk, DiskError, FileId, SyncOp};
 pub use effects::{Caller, Effects};
 pub use erased::{DynDisk, DynEffects};

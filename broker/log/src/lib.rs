@@ -29,7 +29,6 @@ mod checkpoint;
 mod clean;
 mod clean_shutdown;
 mod config;
-mod derived;
 mod epochs;
 mod error;
 mod folder;
@@ -61,7 +60,6 @@ pub use checkpoint::{
 pub use clean::{CleanBy, Cleaned, Dirt};
 pub use clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 pub use config::LogConfig;
-pub use derived::Derived;
 pub use epochs::{EpochCache, EpochEntry};
 pub use error::{LogError, Refusal};
 pub use folder::{DELETED_FOLDER, STRAY_FOLDER, folder_out_of_use, parse_partition_folder, partition_folder};

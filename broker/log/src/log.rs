@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 
 use tribunal_common::SaferPaths;
-use tribunal_contract::{Disk, DiskError};
+use tribunal_contract::{Derived, Disk, DiskError};
 
 use crate::clean::Cleaner;
-use crate::derived::Derived;
 use crate::index::Indexes;
 use crate::producers::{Producers, Snapshots};
 use crate::recovery_point::PointState;

@@ -3,12 +3,11 @@
 use std::ops::ControlFlow;
 
 use tribunal_common::{SaferPath, SaferPaths};
-use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
+use tribunal_contract::{Derived, Disk, DiskError, DynDisk, FileId};
 use tribunal_records::{BatchHeader, HEADER_LEN, validate, walk};
 
 use crate::clean::holes::Holes;
 use crate::clean::{self, Cleaner};
-use crate::derived::Derived;
 use crate::epochs::EpochCache;
 use crate::error::Refusal;
 use crate::loss::Loss;

@@ -1,8 +1,8 @@
 //! The follower's side: one fetch at a time to each leader, for all partitions that this broker follows there.
 
 use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, rare, timers};
-use tribunal_contract::{Disk, Effects, NodeId, TimerId};
-use tribunal_log::{Derived, LogError};
+use tribunal_contract::{Derived, Disk, Effects, NodeId, TimerId};
+use tribunal_log::LogError;
 use tribunal_protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_protocol::{Bytes, ErrorCode, RequestBody};

@@ -2,8 +2,7 @@
 //! only those that have changed.
 
 use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition, TruncationMode, lanes};
-use tribunal_contract::{IndexedMap, NodeId, SortedSet};
-use tribunal_log::Derived;
+use tribunal_contract::{Derived, IndexedMap, NodeId, SortedSet};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 

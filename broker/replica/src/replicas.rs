@@ -3,8 +3,10 @@
 use tribunal_common::{
     DynIo, FlushIntervals, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers,
 };
-use tribunal_contract::{ConnId, Disk, DiskError, Effects, IndexedMap, SortedMap, SortedSet, Span, SyncOp, TimerId};
-use tribunal_log::{Derived, LogError};
+use tribunal_contract::{
+    ConnId, Derived, Disk, DiskError, Effects, IndexedMap, SortedMap, SortedSet, Span, SyncOp, TimerId,
+};
+use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::by_conn::ByConn;

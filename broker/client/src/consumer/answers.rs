@@ -255,6 +255,7 @@ impl Consumer {
         if self.config.offset_reset == OffsetReset::None {
             return self.fail(source, ErrorCode::OffsetOutOfRange);
         }
+        *self.position_changes += 1;
         let partition = &mut self.partitions[source as usize];
         partition.move_to(offset, epoch);
         partition.stage = Stage::Read;

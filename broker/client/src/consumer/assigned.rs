@@ -156,6 +156,7 @@ impl Consumer {
 
     /// Fails a partition until a seek.
     pub(super) fn fail(&mut self, source: u32, error: ErrorCode) {
+        *self.position_changes += 1;
         let partition = &mut self.partitions[source as usize];
         partition.fetched.clear();
         partition.stage = Stage::Failed(error);
@@ -167,6 +168,7 @@ impl Consumer {
         let Some(to) = self.config.offset_reset.place(now) else {
             return self.fail(source, ErrorCode::OffsetOutOfRange);
         };
+        *self.position_changes += 1;
         let partition = &mut self.partitions[source as usize];
         partition.stage = Stage::Lookup(to);
         if partition.announce == Announce::Nothing {

@@ -54,6 +54,7 @@ impl Consumer {
             return;
         }
         self.drop_fetched(source);
+        *self.position_changes += 1;
         let partition = &mut self.partitions[source as usize];
         partition.stage = Stage::Free;
         self.paused -= u32::from(std::mem::take(&mut partition.paused));

@@ -90,6 +90,7 @@ impl Consumer {
                 // A recreated topic is a different topic, in which the old position has no meaning.
                 partition.high_watermark = None;
                 partition.move_to(0, -1);
+                *self.position_changes += 1;
                 partition.announce = Announce::Assigned;
                 partition.stage = match self.config.offset_reset.place(io.now) {
                     // ListOffsets has no topic ids, so a broker that lags would tell the start of the old topic. Fetch has them.

@@ -66,6 +66,11 @@ impl Commits {
 }
 
 impl GroupConsumer {
+    /// A number that rises whenever a position is lost or set. While it stays, no position has moved back.
+    pub fn position_changes(&self) -> u64 {
+        *self.consumer.position_changes
+    }
+
     /// The id that the next commit gets. It also shows when an automatic commit has begun.
     pub fn next_commit_id(&self) -> CommitId {
         self.commits.next

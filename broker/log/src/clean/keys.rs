@@ -2,11 +2,10 @@
 
 use bytes::Bytes;
 use hashbrown::HashTable;
-use tribunal_contract::SortedMap;
+use tribunal_contract::{Derived, SortedMap};
 use tribunal_records::{Batch, BatchHeader};
 
 use crate::LogError;
-use crate::derived::Derived;
 
 /// The approximate size of an entry without its key, in bytes. A table has up to as many free places as taken ones.
 const ENTRY: u64 = 64;

@@ -24,14 +24,13 @@ mod transactions;
 
 pub use select::Dirt;
 pub(crate) use swap::{CLEANED, SWAP, complete};
-use tribunal_contract::{Disk, DynDisk, SortedSet, Time};
+use tribunal_contract::{Derived, Disk, DynDisk, SortedSet, Time};
 use tribunal_records::BatchHeader;
 
 use crate::clean::filter::{Filter, Place};
 use crate::clean::keys::Keys;
 use crate::clean::swap::Swap;
 use crate::clean::transactions::Transactions;
-use crate::derived::Derived;
 use crate::index::Indexes;
 use crate::scan::{Scan, Step};
 use crate::segment::{Files, Segment};

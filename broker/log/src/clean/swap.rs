@@ -12,10 +12,9 @@
 //! The files and their order are Kafka's, except that ours has no index files of its own: the first segment's are
 //! written anew, and recovery rebuilds them.
 
-use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SortedSet};
+use tribunal_contract::{Derived, Disk, DiskError, DynDisk, FileId, SortedSet};
 
 use crate::clean::{Cleaned, Stage, Work};
-use crate::derived::Derived;
 use crate::index::Indexes;
 use crate::names::{INDEX, LOG, TIME_INDEX, segment_file};
 use crate::scan::{Scan, Step};

@@ -2,9 +2,8 @@
 
 use std::collections::VecDeque;
 
+use tribunal_contract::Derived;
 use tribunal_records::{BatchHeader, NO_PRODUCER_EPOCH, NO_TIMESTAMP};
-
-use crate::derived::Derived;
 
 /// The number of batches of a producer that a leader remembers. A client may have that many requests in flight to one
 /// partition (`max.in.flight.requests.per.connection`).
