@@ -5,11 +5,12 @@ mod letters;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet, Span, Time};
 use tribunal_protocol::{ErrorCode, Str};
 
 use self::attempts::Attempts;
 use self::letters::Content;
+use crate::lookup::Lookup;
 use crate::{Case, Names, Property, Truth, Violation};
 
 /// The promise of the listeners of a group.
@@ -32,14 +33,18 @@ pub struct ListenerPromise {
 pub struct Listeners {
     promises: Vec<ListenerPromise>,
     /// What became of records, in the order of time.
-    steps: SortedMap<Str, Vec<Step>>,
+    steps: IndexedMap<Str, Vec<Step>>,
+    /// The partitions from which and to which the steps of each group lead.
+    partitions: IndexedMap<Str, IndexedMap<TopicIdPartition, ()>>,
+    /// The groups in which each member has made a step.
+    groups: IndexedMap<NodeId, Vec<Str>>,
     /// The number of the last assignment of each member, counted over all members.
-    assigned: SortedMap<NodeId, u64>,
+    assigned: IndexedMap<NodeId, u64>,
     assignments: u64,
-    contents: SortedMap<Place, Content>,
+    contents: Lookup<Place, Content>,
     attempts: Attempts,
     /// The values that members have sent and that have no outcome yet.
-    sent: SortedMap<(NodeId, u64), Bytes>,
+    sent: Lookup<(NodeId, u64), Bytes>,
     /// The values that a broker has refused for their size.
     oversized: SortedSet<Bytes>,
     /// The anomalies that `lost-listener-records` covers, by their records.
@@ -108,6 +113,14 @@ impl Listeners {
     fn step(&mut self, at: Time, node: NodeId, group: &Str, from: Place, to: Option<Place>) {
         let assignment = self.assigned.get(&node).copied().unwrap_or(0);
         self.steps.entry(group.clone()).or_default().push(Step { at, node, assignment, from, to });
+        let partitions = self.partitions.entry(group.clone()).or_default();
+        for (partition, _) in to.into_iter().chain([from]) {
+            partitions.insert(partition, ());
+        }
+        let groups = self.groups.entry(node).or_default();
+        if !groups.contains(group) {
+            groups.push(group.clone());
+        }
     }
 
     /// Judges what became of the records. There is at most one violation for each property and group.
@@ -158,9 +171,9 @@ impl Listeners {
     /// Whether this is a listener's anomaly, and an event in the partitions of its group excuses it.
     pub(crate) fn is_excused(&self, violation: &Violation, truth: &Truth) -> bool {
         let Some((id, member)) = violation.partition.zip(violation.node) else { return false };
-        let steps = self.steps.values().filter(|steps| steps.iter().any(|step| step.node == member)).flatten();
-        let places = steps.flat_map(|step| step.to.into_iter().chain([step.from]));
-        let partitions = SortedSet::from_iter(places.map(|(partition, _)| partition).chain([id]));
+        let groups = self.groups.get(&member).into_iter().flatten();
+        let of_groups = groups.flat_map(|group| self.partitions[group].keys().copied());
+        let partitions = SortedSet::from_iter(of_groups.chain([id]));
         truth.excuses_during(violation.property, Case::Listener(&Vec::from_iter(partitions)), Time(0)..=violation.at)
     }
 
@@ -193,7 +206,7 @@ impl Listeners {
         truth: Option<&Truth>,
         is_excused: IsExcused<'_>,
     ) -> Option<Violation> {
-        let mut letters: SortedMap<(TopicIdPartition, &Bytes), Vec<&Step>> = SortedMap::new();
+        let mut letters: Lookup<(TopicIdPartition, &Bytes), Vec<&Step>> = Lookup::default();
         for step in steps {
             let Some(Content { key: Some(key), .. }) = self.contents.get(&step.from) else { continue };
             let place = (step.from.0, key);

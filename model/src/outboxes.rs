@@ -10,6 +10,7 @@ use tribunal_common::{ClientObs, OutboxObs};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
 use crate::excuses::clients::Resend;
+use crate::lookup::Lookup;
 use crate::{Excused, Names, Property, Truth, Violation};
 
 /// The times in the table are whole milliseconds.
@@ -39,11 +40,11 @@ pub struct Outboxes(BTreeMap<NodeId, Outbox>);
 #[derive(Clone, Debug)]
 struct Outbox {
     promise: OutboxPromise,
-    messages: SortedMap<Bytes, Message>,
+    messages: Lookup<Bytes, Message>,
     /// The value of the last accepted message of each key.
-    last: SortedMap<Bytes, Bytes>,
+    last: Lookup<Bytes, Bytes>,
     /// The sends without an outcome, by producer and id: the value, and the life in which it was sent.
-    open: SortedMap<(NodeId, u64), (Bytes, usize)>,
+    open: Lookup<(NodeId, u64), (Bytes, usize)>,
     /// The life in which each producer was opened. A send that fails before it has a partition is reported only then, which
     /// may be in a later life.
     born: SortedMap<NodeId, usize>,

@@ -1,10 +1,11 @@
 //! attempts-bounded and retry-delayed: how often and how soon a listener tries a record again.
 
 use tribunal_common::ClientObs;
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, Span, Time};
 use tribunal_protocol::Str;
 
 use super::{IsExcused, ListenerPromise, Place};
+use crate::lookup::Lookup;
 use crate::{Names, Property, Violation};
 
 /// The header that says when a record of a retry topic is due has whole milliseconds.
@@ -25,15 +26,15 @@ struct Attempt {
 struct OfGroup {
     attempts: Vec<Attempt>,
     /// For each record that a listener has written: the index of the attempt that had failed before.
-    after: SortedMap<Place, usize>,
+    after: Lookup<Place, usize>,
     /// The index of each member's last attempt at a record, if that has failed.
-    failed: SortedMap<(NodeId, Place), usize>,
+    failed: Lookup<(NodeId, Place), usize>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Attempts {
-    groups: SortedMap<Str, OfGroup>,
-    turns: SortedMap<NodeId, u64>,
+    groups: IndexedMap<Str, OfGroup>,
+    turns: IndexedMap<NodeId, u64>,
 }
 
 impl Attempts {
@@ -63,7 +64,7 @@ impl Attempts {
         let Some(group) = self.groups.get(&promise.group) else { return Vec::new() };
         let mut violations: Vec<Violation> = Vec::new();
         // The number of each attempt at its record, from 1, and each turn's last attempt at a record.
-        let (mut numbers, mut last) = (Vec::with_capacity(group.attempts.len()), SortedMap::new());
+        let (mut numbers, mut last) = (Vec::with_capacity(group.attempts.len()), Lookup::default());
         let mut previous = Vec::with_capacity(group.attempts.len());
         for (index, &Attempt { at, node, turn, place }) in group.attempts.iter().enumerate() {
             let in_place = last.insert((node, turn, place), index);
