@@ -1,7 +1,7 @@
 //! The subjects of a violation, each with the epochs that tell it from others of the same name or offset.
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, Time};
 use tribunal_protocol::Str;
 
 use crate::{Entity, Truth, Violation};
@@ -23,7 +23,7 @@ pub enum Identity {
 }
 
 /// Each new value with its time, by name.
-type Changes<T> = SortedMap<Str, Vec<(Time, T)>>;
+type Changes<T> = IndexedMap<Str, Vec<(Time, T)>>;
 
 /// The generations of groups and the epochs of producers over time.
 #[derive(Debug, Default)]

@@ -14,6 +14,8 @@ pub(super) struct Agenda {
     at_next_look: Vec<usize>,
     /// The partitions to visit at the first look after a time.
     deadlines: SortedSet<(Time, usize)>,
+    /// By partition: its time among `deadlines`.
+    deadline_of: Vec<Option<Time>>,
 }
 
 impl Agenda {
@@ -26,6 +28,7 @@ impl Agenda {
             && deadline < now
         {
             self.deadlines.pop_first();
+            self.deadline_of[partition] = None;
             due.push(partition);
         }
         due.retain(|partition| *partition != QUORUM);
@@ -39,8 +42,19 @@ impl Agenda {
         self.at_next_look.push(partition);
     }
 
-    /// Asks for a visit at the first look after `deadline`.
+    /// Asks for a visit at the first look after `deadline`. Of two deadlines only the earlier one is kept, so the check must ask
+    /// again at each visit.
     pub(super) fn revisit_after(&mut self, partition: usize, deadline: Time) {
+        if self.deadline_of.len() <= partition {
+            self.deadline_of.resize(partition + 1, None);
+        }
+        if let Some(known) = self.deadline_of[partition] {
+            if known <= deadline {
+                return;
+            }
+            self.deadlines.remove(&(known, partition));
+        }
+        self.deadline_of[partition] = Some(deadline);
         self.deadlines.insert((deadline, partition));
     }
 }

@@ -2,7 +2,7 @@
 //! Until then the transaction holds back every reader of committed records.
 
 use tribunal_common::TransactionState;
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use super::{Limits, Look, Scene, ending, rounded, violation};
@@ -11,7 +11,7 @@ use crate::{Property, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timeouts {
     /// The timeout that the producer of each transactional id asks for.
-    pub(super) asked: SortedMap<Str, Span>,
+    pub(super) asked: IndexedMap<Str, Span>,
     /// The transactions that are open at a coordinator, each with the time since which the coordinator could end it.
     open: SortedMap<(Str, NodeId), Time>,
 }

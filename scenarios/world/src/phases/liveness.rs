@@ -386,6 +386,8 @@ impl<'p> Run<'p> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
+        let ends = Vec::from_iter(partitions.iter().copied().zip(targets.iter().copied()));
+        let topics = Vec::from_iter(ends.chunk_by(|(one, _), (next, _)| one.topic == next.topic));
         for (group, (_, nodes)) in groups.zip(&self.nodes.groups) {
             let members: Vec<_> = nodes
                 .iter()
@@ -403,7 +405,7 @@ impl<'p> Run<'p> {
             let replaceable = group.instances.map_or(0, |instances| group.members.saturating_sub(instances)) as usize;
             let is_read =
                 |id| self.names.of_topic(id).is_some_and(|topic| group.topics.iter().any(|name| name == topic));
-            let ends = partitions.iter().copied().zip(targets.iter().copied()).filter(|(id, _)| is_read(*id));
+            let ends = topics.iter().copied().filter(|ends| is_read(ends[0].0)).flatten().copied();
             if let Some(lag) = self.recovery().group_lag(&group.group, &members, replaceable, ends) {
                 return Some((lag, Some(group)));
             }

@@ -17,7 +17,8 @@ impl Run<'_> {
         let mut all = Vec::from_iter(self.silent_hosts().into_iter().map(|event| (self.kernel.now(), event)));
         all.extend(self.kernel.saturations().map(|one| (one.until, RunEvent::SaturatedLink(one.link[0], one.link[1]))));
         let keeps_timestamps = |name: &str| self.plan.topics.iter().all(|own| own.name != name || !own.log_append_time);
-        all.extend(producers(self.plan).filter(|producer| keeps_timestamps(&producer.topic)).filter_map(|producer| {
+        let of_files = producers(self.plan).filter(|producer| !producer.records.is_empty());
+        all.extend(of_files.filter(|producer| keeps_timestamps(&producer.topic)).filter_map(|producer| {
             let (ends, topic) =
                 ([producer.records.first()?, producer.records.last()?], self.faults.ids.get(producer.topic.as_str())?);
             let began = Time(self.kernel.clock(ADMIN).0.saturating_sub(self.kernel.now().0)).as_millis();
