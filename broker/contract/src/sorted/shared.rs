@@ -243,7 +243,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 
     /// Copies every entry that a clone shares.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
-        let entries = self.chunks_mut().iter_mut().flat_map(|chunk| Arc::make_mut(chunk));
+        let entries = self.chunks_mut().iter_mut().flat_map(Arc::make_mut);
         entries.map(|entry| &mut Arc::make_mut(entry).1)
     }
 }
