@@ -119,24 +119,22 @@ impl Sender {
         for (key, waiting) in &mut self.waiting {
             let mut by_leader: BTreeMap<i32, BTreeSet<Partition>> = BTreeMap::new();
             let mut lost = BTreeSet::new();
-            for partition in mem::take(&mut waiting.partitions) {
-                match leader(&partition.0, partition.1) {
+            waiting.partitions.retain(|partition| {
+                let destination = match leader(&partition.0, partition.1) {
                     Leader::Broker(broker) if self.calls.contains_key(&broker) || self.resting.contains(&broker) => {
-                        waiting.partitions.insert(partition);
-                    }
-                    Leader::Broker(broker) => {
-                        by_leader.entry(broker).or_default().insert(partition);
+                        return true;
                     }
                     Leader::Nobody => {
                         leaderless = true;
-                        waiting.partitions.insert(partition);
+                        return true;
                     }
-                    Leader::Gone => {
-                        lost.insert(partition);
-                    }
-                }
-            }
-            let part = |partitions| (key.clone(), Waiting { partitions, ..waiting.clone() });
+                    Leader::Broker(broker) => by_leader.entry(broker).or_default(),
+                    Leader::Gone => &mut lost,
+                };
+                destination.insert(partition.clone());
+                false
+            });
+            let part = |partitions| (key.clone(), Waiting { partitions, ..*waiting });
             if !lost.is_empty() {
                 gone.push(part(lost));
             }

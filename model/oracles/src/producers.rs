@@ -220,9 +220,10 @@ impl Producers {
         producer: i64,
         base: i64,
     ) -> Option<bool> {
-        let mut held = self.held(view, id, producer, base, i64::MAX);
-        held.next().filter(|first| first.base == base)?;
-        held.find_map(|one| one.marker)
+        let is_held = |one: &&Written| view.truth.has_batch(id, view.node, one.base, one.leader_epoch);
+        let mut later = self.written(id, producer)?.between(base, i64::MAX);
+        later.find(is_held).filter(|first| first.base == base)?;
+        later.filter(|one| one.marker.is_some()).find(is_held)?.marker
     }
 
     /// The milliseconds for which no leader may forget a producer yet.

@@ -1,6 +1,7 @@
 //! The assignors of the broker: `uniform` and `range`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use tribunal_common::ServerAssignor;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
@@ -13,7 +14,7 @@ use crate::consumer::member::Partitions;
 pub(crate) struct Subscriber<'a> {
     pub(crate) id: &'a Str,
     pub(crate) instance: Option<&'a Str>,
-    pub(crate) topics: SortedSet<Uuid>,
+    pub(crate) topics: Rc<SortedSet<Uuid>>,
     /// Its target assignment so far.
     pub(crate) before: Option<&'a Partitions>,
 }
@@ -176,7 +177,7 @@ mod tests {
                 .filter(|(topic, _)| (0..ids.len()).any(|at| topics(at).contains(topic))).collect();
             let assignor = if range { ServerAssignor::Range } else { ServerAssignor::Uniform };
             let members: Vec<Subscriber<'_>> = ids.iter().enumerate()
-                .map(|(at, id)| Subscriber { id, instance: None, topics: topics(at), before: None }).collect();
+                .map(|(at, id)| Subscriber { id, instance: None, topics: Rc::new(topics(at)), before: None }).collect();
             let first = assign(assignor, &members, &counts);
             let mut seen = BTreeSet::new();
             for (member, partitions) in members.iter().zip(&first) {
@@ -209,7 +210,7 @@ mod tests {
     #[test]
     fn range_gives_the_first_members_one_more() {
         let ids = ids(2);
-        let topics = SortedSet::from([Uuid(1)]);
+        let topics = Rc::new(SortedSet::from([Uuid(1)]));
         let members: Vec<_> =
             ids.iter().map(|id| Subscriber { id, instance: None, topics: topics.clone(), before: None }).collect();
         let assigned = assign(ServerAssignor::Range, &members, &BTreeMap::from([(Uuid(1), 3)]));

@@ -2,6 +2,7 @@
 //! it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use tribunal_common::{GroupDefaults, ServerAssignor, planted};
@@ -12,6 +13,7 @@ use crate::consumer::draft::Draft;
 use crate::consumer::group::{ConsumerGroup, Matched};
 use crate::consumer::heartbeat::Refusal;
 use crate::consumer::member::{ConsumerMember, Partitions, Progress};
+use crate::consumer::topics::Topics;
 use crate::consumer::{records, topics};
 use crate::out::{Alarm, Out};
 
@@ -25,6 +27,28 @@ impl ConsumerGroup {
         let most = votes.into_iter().rev().max_by_key(|(_, count)| *count);
         let preferred = most.and_then(|(name, _)| ServerAssignor::from_name(name));
         preferred.or(cfg.consumer.assignors.first().copied()).unwrap_or(ServerAssignor::Uniform)
+    }
+
+    /// The members as an assignor sees them. The number of partitions of each subscribed topic is added to `counts`.
+    fn subscribers(&self, topics: &dyn Topics, counts: &mut BTreeMap<Uuid, i32>) -> Vec<Subscriber<'_>> {
+        let mut subscribers = Vec::with_capacity(self.members.len());
+        // Members mostly subscribe to the same topics, which are then looked up once.
+        let mut looked_up: Option<&ConsumerMember> = None;
+        let mut subscribed = Rc::default();
+        for (id, member) in &self.members {
+            if looked_up.is_none_or(|other| other.topics != member.topics || other.pattern != member.pattern) {
+                subscribed = Rc::new(self.topics_of(member, topics, counts));
+                looked_up = Some(member);
+            }
+            let before = self.target.get(id).map(|target| &**target);
+            subscribers.push(Subscriber {
+                id,
+                instance: member.instance.as_ref(),
+                topics: Rc::clone(&subscribed),
+                before,
+            });
+        }
+        subscribers
     }
 }
 
@@ -75,16 +99,7 @@ impl Draft<'_> {
         }
         let group = Arc::clone(&self.next);
         let mut counts = BTreeMap::new();
-        let members: Vec<Subscriber<'_>> = group
-            .members
-            .iter()
-            .map(|(id, member)| Subscriber {
-                id,
-                instance: member.instance.as_ref(),
-                topics: group.topics_of(member, self.topics, &mut counts),
-                before: group.target.get(id).map(|target| &**target),
-            })
-            .collect();
+        let members = group.subscribers(self.topics, &mut counts);
         let assigned = assign(group.assignor(self.cx.cfg), &members, &counts);
         for (member, partitions) in members.into_iter().zip(assigned) {
             if member.before != Some(&partitions) {
