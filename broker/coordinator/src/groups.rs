@@ -1,7 +1,7 @@
 //! Groups as a tenant of the coordinator runtime.
 
 use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, SaferPath, Ticket, TopicIdPartition, erase, timers};
-use tribunal_contract::{Caller, ConnId, Disk, SortedMap, Span};
+use tribunal_contract::{Caller, ConnId, Derived, Disk, SortedMap, Span};
 use tribunal_groups::{Alarm, Context, Groups, NO_TIMINGS, Out, Reply, Then, Timings, Topics, Write};
 use tribunal_protocol::{Bytes, ErrorCode, GroupRecord, ResponseBody, Str, Uuid};
 use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions, ControlType};
@@ -48,7 +48,7 @@ pub struct GroupsShared {
     pub(crate) gathers: SortedMap<ConnId, Gather>,
     /// Time limits that differ from the broker's.
     pub(crate) timings: Timings,
-    pub(crate) room: crate::room::Room,
+    pub(crate) room: Derived<crate::room::Room>,
 }
 
 impl Coordinator {

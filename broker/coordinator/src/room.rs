@@ -8,8 +8,6 @@
 //!
 //! Members can always leave, groups can be deleted, and a commit can replace offsets.
 
-use std::hash::{Hash, Hasher};
-
 use tribunal_protocol::{ErrorCode, RequestBody, Str};
 
 use crate::groups::Coordinator;
@@ -21,22 +19,12 @@ const REFUSALS: usize = 256;
 /// What a request may add: bytes for itself, and bytes for each of its bytes.
 const COST: (usize, usize) = (4_096, 32);
 
-/// The last weight of the groups. It is derived from them, so it is left out of equality.
-#[derive(Clone, Debug, Default, Eq)]
+/// The last weight of the groups.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Room {
     weight: usize,
     /// The bytes that requests may have added since.
     added: usize,
-}
-
-impl PartialEq for Room {
-    fn eq(&self, _: &Room) -> bool {
-        true
-    }
-}
-
-impl Hash for Room {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Coordinator {
@@ -61,7 +49,7 @@ impl Coordinator {
             RequestBody::OffsetCommit(_) | RequestBody::SyncGroup(_) | RequestBody::TxnOffsetCommit(_) => false,
             _ => return Ok(()),
         };
-        let (room, step) = (&mut self.shared.room, bound / STEPS);
+        let (room, step) = (&mut *self.shared.room, bound / STEPS);
         if room.added >= step {
             *room = Room { weight: self.shards.values().map(|shard| shard.state.weight()).sum(), added: 0 };
         }

@@ -1,21 +1,19 @@
 //! The members of a classic group.
 
-use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 
 use tribunal_contract::sorted::SharedIter;
-use tribunal_contract::{SharedCounts, SharedMap};
+use tribunal_contract::{Derived, SharedCounts, SharedMap};
 use tribunal_protocol::Str;
 
 use crate::member::Member;
 
 /// The members of a classic group by member id. Every change goes through here, so that a JoinGroup finds the totals that it
 /// needs without visiting the other members.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Members {
     by_id: SharedMap<Str, Member>,
-    /// Derived from the members, so it is left out of equality.
-    totals: Totals,
+    totals: Derived<Totals>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -103,19 +101,5 @@ impl<'m> IntoIterator for &'m Members {
 
     fn into_iter(self) -> Self::IntoIter {
         self.by_id.iter()
-    }
-}
-
-impl PartialEq for Members {
-    fn eq(&self, other: &Members) -> bool {
-        self.by_id == other.by_id
-    }
-}
-
-impl Eq for Members {}
-
-impl Hash for Members {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.by_id.hash(state);
     }
 }

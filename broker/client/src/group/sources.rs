@@ -1,6 +1,6 @@
 //! The partitions that a member owns, with their numbers in its consumer.
 
-use tribunal_contract::IndexedMap;
+use tribunal_contract::{Derived, IndexedMap};
 
 use crate::group::TopicPartition;
 
@@ -9,7 +9,7 @@ use crate::group::TopicPartition;
 pub(super) struct Owned {
     sources: IndexedMap<TopicPartition, Option<u32>>,
     /// The partition of each source.
-    partitions: IndexedMap<u32, TopicPartition>,
+    partitions: Derived<IndexedMap<u32, TopicPartition>>,
 }
 
 impl Owned {

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tribunal_contract::{SharedMap, SortedSet};
+use tribunal_contract::{Derived, SharedMap, SortedSet};
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
 use crate::consumer::index::MemberIndex;
@@ -76,7 +76,7 @@ pub struct ConsumerGroup {
     /// Whether the log has a record of the group's topics, which Kafka wrote before 4.1.
     pub(crate) has_old_metadata: bool,
     pub(crate) memory: Memory,
-    pub(crate) index: MemberIndex,
+    pub(crate) index: Derived<MemberIndex>,
 }
 
 impl Default for ConsumerGroup {
@@ -90,7 +90,7 @@ impl Default for ConsumerGroup {
             patterns: SharedMap::new(),
             has_old_metadata: false,
             memory: Memory::default(),
-            index: MemberIndex::default(),
+            index: Derived::default(),
         }
     }
 }

@@ -1,13 +1,11 @@
 //! What a heartbeat asks about all members of a group of the consumer protocol.
 
-use std::hash::{Hash, Hasher};
-
 use tribunal_contract::SharedCounts;
 use tribunal_protocol::{Str, Uuid};
 
 use crate::consumer::member::ConsumerMember;
 
-/// Sums over the members of a group. It is derived from them, so it is left out of equality.
+/// Sums over the members of a group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemberIndex {
     /// The instance id and the member id of each static member.
@@ -52,16 +50,4 @@ impl MemberIndex {
         let ((found, id), _) = self.instances.counts().iter_from(&(instance.clone(), Str::new())).next()?;
         (found == instance).then_some(id)
     }
-}
-
-impl PartialEq for MemberIndex {
-    fn eq(&self, _: &MemberIndex) -> bool {
-        true
-    }
-}
-
-impl Eq for MemberIndex {}
-
-impl Hash for MemberIndex {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
