@@ -16,6 +16,8 @@
 //! | for | open |
 //! |---|---|
 //! | reading and writing the files | `files/folder.rs`, `files/run.rs`, `files/verdict.rs`, `figures/data.rs` |
+//! | what a long run stores in place of its large files | `figures/summary.rs` |
+//! | the sums of operations, replicas and the trace, from a running simulation or from files | `figures/totals/mod.rs`, `figures/replica_rows.rs`, `figures/activity.rs`, `figures/excerpts.rs` |
 //! | the path of a harmed record | `files/record_path.rs`, `pages/page/sequence.rs` |
 //! | key figures and findings | `files/answer.rs`, `files/client_errors.rs`, `files/key_figures.rs`, `pages/page/answer.rs`, `files/reruns.rs`, `files/waits.rs` |
 //! | availability, latency, lag, recovery over time | `figures/series/availability.rs`, `figures/series/latency.rs`, `figures/series/lag.rs`, `figures/series/recovery.rs` |
@@ -41,6 +43,8 @@ mod text;
 pub mod words;
 
 pub use figures::reading::Reading;
+pub use figures::replica_rows::ReplicaState;
+pub use figures::summary::{FaultTimes, Outline, ReplicaHandle, Summarizer};
 pub use figures::{causal, cluster, data, operations, replicas, series};
 pub use files::answer::{Answer, Finding, NodePlacement, Stack, Step, TopicFigures};
 pub use files::client_errors::ClientError;
@@ -62,6 +66,7 @@ pub use files::run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, Topic
 pub use files::shares::ShareDelivery;
 pub use files::subjects::SubjectRecord;
 pub use files::tables::{OperationRow, SeriesRow, Table};
+pub use files::trace::TraceFile;
 pub use files::verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
 pub use files::waits::WaitsRecord;
 pub use files::{hunt, own_file, program_hunt, secrets, steps, stored, whole_file};

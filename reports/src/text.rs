@@ -20,8 +20,8 @@ pub(crate) fn cells(row: impl IntoIterator<Item = impl AsRef<str>>) -> impl Iter
 }
 
 /// The text that [`cell`] was given.
-pub(crate) fn from_cell(cell: &[u8]) -> &[u8] {
-    cell.strip_prefix(b"'").filter(|rest| str::from_utf8(rest).is_ok_and(is_formula)).unwrap_or(cell)
+pub(crate) fn from_cell(cell: &str) -> &str {
+    cell.strip_prefix('\'').filter(|rest| is_formula(rest)).unwrap_or(cell)
 }
 
 /// Replaces the characters that XML forbids even when they are escaped.
@@ -65,7 +65,7 @@ mod tests {
         let texts = ["=1+1", "-A1", " @x", "\tx", "'=1", "'a", "-1.5", "a=b", ""];
         let written = ["'=1+1", "'-A1", "' @x", "'\tx", "''=1", "'a", "-1.5", "a=b", ""];
         assert_eq!(texts.map(cell), written);
-        assert_eq!(written.map(|cell| from_cell(cell.as_bytes())), texts.map(str::as_bytes));
+        assert_eq!(written.map(from_cell), texts);
     }
 
     #[test]

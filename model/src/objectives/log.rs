@@ -53,6 +53,16 @@ impl WaitLog {
 }
 
 impl Objectives {
+    /// The log so far, without the starts of groups.
+    pub fn log_so_far(&self) -> &WaitLog {
+        &self.log
+    }
+
+    /// The time from which the deliveries to each of these groups are measured.
+    pub fn group_starts(&self) -> &SortedMap<Str, Time> {
+        &self.formed
+    }
+
     /// Takes the log of a run that ends at `end`.
     pub fn take_log(&mut self, end: Time) -> WaitLog {
         self.complete_all(end);

@@ -9,7 +9,7 @@
  * @typedef {{ broker: number, resolution: number, samples: number[][] }} Replica
  * @typedef {{ name: string, committed: [number, Committed][], replicas: Replica[] }} Partition
  * @typedef {{ at: number, broker: number | null, partition: string | null, property: string, detail: string }} WrongStep
- * @typedef {{ end: number, at: number, is_exact: boolean, partition: string | null, lanes: Lane[], partitions: Partition[], wrong_steps: WrongStep[] }} ClusterData
+ * @typedef {{ end: number, at: number, is_exact: boolean, partition: string | null, lanes: Lane[], partitions: Partition[], wrong_steps: WrongStep[], left_out: number }} ClusterData
  * @typedef {{ at: number, since: number, end: number, watermark: number, highest: number, leads: boolean, epoch: number, isr: number, isGrowth: boolean }} Sample
  * @typedef {{ broker: number, cells: string[], isDown: boolean, isSampled: boolean, remark: string }} ReplicaRow
  * @typedef {ClusterHistory} RunHistory
@@ -152,7 +152,8 @@ function showCursor(place, make, history, view) {
   earlier.addEventListener("click", () => view.move(history.changes(chosen()).findLast((at) => at < view.at) ?? view.at));
   later.addEventListener("click", () => view.move(history.changes(chosen()).find((at) => at > view.at) ?? view.at));
   const state = make("div", { id: "cursor-state", "aria-live": "polite" }), rest = make("div");
-  const others = /** @type {HTMLDetailsElement} */ (make("details", { hidden: data.partitions.length < 2 }, make("summary", {}, `The other partitions (${data.partitions.length - 1})`), rest));
+  const othersCount = data.left_out ? `the ${data.partitions.length - 1} most disturbed of ${data.partitions.length - 1 + data.left_out}` : data.partitions.length - 1;
+  const others = /** @type {HTMLDetailsElement} */ (make("details", { hidden: data.partitions.length < 2 }, make("summary", {}, `The other partitions (${othersCount})`), rest));
   const showOthers = () => rest.replaceChildren(...data.partitions.filter((one) => others.open && one !== chosen()).map((one) => replicaTable(make, history, one, view.at).table));
   others.addEventListener("toggle", showOthers);
   place.append(make("div", { class: "bar" }, make("h3", {}, "The cluster at ", time, " s"), earlier, later, make("button", { type: "button", class: "copy", id: "copy-link" }, "copy link")), state, others);

@@ -1,17 +1,20 @@
 //! The contents of a run's folder, from which the series are computed.
 
-use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
 
-use crate::figures::operations::Operations;
+use crate::figures::activity::Activity;
+use crate::figures::operations::OperationFile;
+use crate::figures::replica_rows::ReplicaRows;
 use crate::figures::replicas::Replicas;
+use crate::figures::summary::Summary;
+use crate::figures::totals::{Frame, Totals};
 use crate::files::groups::GroupRecord;
 use crate::files::lines::read_lines;
 use crate::files::run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord};
-use crate::{GroupEvent, ReportError, RunFolder, VerdictRecord};
+use crate::{GroupEvent, ReportError, RunFolder, VerdictRecord, WaitsRecord};
 
-pub use crate::figures::bins::Bins;
+pub use crate::figures::bins::{Binned, Bins};
 
 /// The contents of a run's folder without the trace, which is read as a stream.
 #[derive(Debug)]
@@ -26,12 +29,18 @@ pub struct Data {
     pub run: RunRecord,
     /// The faults, in the order of time.
     pub faults: Vec<FaultRecord>,
-    /// The events of consumer groups, in the order of time.
+    /// The events of consumer groups other than commits, in the order of time.
     pub groups: Vec<GroupRecord>,
     /// The plan's text.
     pub plan: String,
-    /// The operations of clients.
-    pub operations: Operations,
+    /// The sums of the workload's operations.
+    pub(crate) totals: Totals,
+    /// The waits that the run has measured. `None` for a folder without them, such as that of a recording.
+    pub(crate) waits: Option<WaitsRecord>,
+    /// The rows from which `replicas` is made.
+    pub(crate) replica_rows: ReplicaRows,
+    /// The activity that a long run has measured in place of storing its trace.
+    pub(crate) activity: Option<Activity>,
     /// The state of replicas over time.
     pub replicas: Replicas,
     /// The bins in which all series over time are counted.
@@ -47,19 +56,62 @@ impl Data {
         let verdict = folder.read_verdict()?;
         let path = |name: &str| folder.path().join(name);
         let run = if path("run.json").exists() { folder.read_run()? } else { unrecorded(&verdict) };
-        let bins = Bins::of(run.end_s);
-        Ok(Data {
+        let summary = Summary::read(folder)?;
+        let is_summed_up = summary.is_some();
+        let (bins, mut totals, replica_rows, activity) = match summary {
+            Some(Summary { bins, totals, replicas, activity }) => {
+                (bins, totals, ReplicaRows::Kept(replicas), Some(activity))
+            }
+            None => (Bins::of(run.end_s), empty_totals(&run), ReplicaRows::File(path("series.csv")), None),
+        };
+        let groups = read_lines(&path("groups.jsonl"), |kept, record: GroupRecord| {
+            if !is_summed_up {
+                totals.add_group_record(&record);
+            }
+            if record.event != GroupEvent::Committed {
+                kept.push(record);
+            }
+        })?;
+        let mut data = Data {
             properties: folder.read_properties()?,
             conditions: folder.read_conditions()?,
-            faults: read_lines(&path("faults.jsonl"), Vec::push)?,
-            groups: groups(&path("groups.jsonl"), bins)?,
+            faults: folder.read_faults()?,
             plan: text(&path("plan.toml"))?,
-            operations: Operations::read(&path("operations.csv"), &run)?,
-            replicas: Replicas::read(&path("series.csv"), bins)?,
+            waits: folder.read_waits()?,
+            replicas: Replicas::read(&replica_rows, bins)?,
+            groups,
+            totals,
+            replica_rows,
+            activity,
             bins,
             verdict,
             run,
-        })
+        };
+        if !is_summed_up {
+            data.add_operations(&path("operations.csv"))?;
+        }
+        Ok(data)
+    }
+
+    /// Adds the operations of a file to the totals, after the faults, elections and starts of groups by which they count.
+    fn add_operations(&mut self, path: &Path) -> Result<(), ReportError> {
+        let totals = &mut self.totals;
+        for time_s in self.faults.iter().flat_map(|fault| [Some(fault.began_s), fault.ended_s]).flatten() {
+            totals.writes.note_fault_time(time_s);
+        }
+        for start in &self.replicas.leader_starts {
+            let partition = totals.labels.partitions.number(&start.partition);
+            totals.writes.note_leader_start(partition, start.time_s);
+        }
+        for (name, time_s) in self.waits.iter().flat_map(|waits| &waits.group_starts_s) {
+            let group = totals.labels.groups.number(name);
+            totals.reads.note_group_start(group, *time_s);
+        }
+        let mut file = OperationFile::open(path, &self.run)?;
+        while let Some(op) = file.next_of_workload(&mut totals.labels)? {
+            totals.add(&op);
+        }
+        Ok(())
     }
 
     /// Whether the simulator made the run. Otherwise its brokers were real.
@@ -99,21 +151,8 @@ fn text(path: &Path) -> Result<String, ReportError> {
     if path.exists() { fs::read_to_string(path).map_err(ReportError::io(path)) } else { Ok(String::new()) }
 }
 
-/// Reads the events of groups. Of a partition's commits in one bin, only the last is kept.
-fn groups(path: &Path, bins: Bins) -> Result<Vec<GroupRecord>, ReportError> {
-    // The index among the kept records of the last commit, by group and partitions.
-    let mut last_commits: HashMap<(String, Vec<String>), usize> = HashMap::new();
-    read_lines(path, |kept: &mut Vec<GroupRecord>, record| {
-        if record.event == GroupEvent::Committed {
-            let key = (record.group.clone(), record.partitions.clone());
-            if let Some(&index) = last_commits.get(&key)
-                && bins.of_time(kept[index].time_s) == bins.of_time(record.time_s)
-            {
-                kept[index] = record;
-                return;
-            }
-            last_commits.insert(key, kept.len());
-        }
-        kept.push(record);
-    })
+/// Totals for the files of a run, which keep every latency to the microsecond.
+fn empty_totals(run: &RunRecord) -> Totals {
+    let clients = run.nodes.iter().filter(|node| matches!(node.role, Role::Consumer | Role::Producer)).count();
+    Totals::new(Frame { bins: Bins::of(run.end_s), length_s: run.end_s, clients, is_rounded: false })
 }

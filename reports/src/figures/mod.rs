@@ -2,12 +2,17 @@
 //!
 //! This layer reads `files`, and knows neither charts nor pages.
 
+pub(crate) mod activity;
 pub(crate) mod bins;
 pub mod causal;
 pub mod cluster;
 pub mod data;
+pub(crate) mod excerpts;
 pub mod operations;
 pub(crate) mod reading;
+pub(crate) mod replica_rows;
 pub mod replicas;
 pub mod series;
 pub(crate) mod statistics;
+pub(crate) mod summary;
+pub(crate) mod totals;

@@ -1,8 +1,12 @@
 //! A run's folder once it is read, with the series that are computed from it.
 
+use crate::figures::activity::{Activity, ActivityMeter};
 use crate::figures::data::Data;
-use crate::figures::series::{Activity, Series};
+use crate::figures::excerpts::{self, Excerpts, Times};
+use crate::figures::operations::Sends;
+use crate::figures::series::Series;
 use crate::files::stored;
+use crate::files::trace::{self, TraceFile};
 use crate::{ReportError, RunFolder};
 
 /// The contents of a run's folder, with its series.
@@ -12,8 +16,8 @@ pub struct Reading {
     pub data: Data,
     /// The series.
     pub series: Series,
-    /// The bytes of `trace.bin`. Empty if there is none.
-    pub trace: Vec<u8>,
+    /// The parts of the trace that a page shows. `None` if the run has no trace, or it was not read.
+    pub(crate) excerpts: Option<Excerpts>,
 }
 
 impl Reading {
@@ -22,16 +26,58 @@ impl Reading {
     /// # Errors
     /// If there is no verdict, or a file is corrupt.
     pub fn of(folder: &RunFolder) -> Result<Reading, ReportError> {
-        let data = Data::read(folder)?;
-        let path = folder.path().join("trace.bin");
-        let trace =
-            if stored::exists(&path) { stored::read(&path).map_err(ReportError::io(&path))? } else { Vec::new() };
-        let activity = if trace.is_empty() {
-            Activity::default()
-        } else {
-            Activity::read(&trace, &data.run, data.bins)
-                .map_err(|error| ReportError::Corrupt { path, why: error.to_string() })?
-        };
-        Ok(Reading { series: Series::of(&data, activity, folder.read_waits()?.as_ref()), data, trace })
+        let mut data = Data::read(folder)?;
+        let (activity, excerpts) = read_trace(folder, &mut data)?.unzip();
+        let series = series_of(folder, &data, activity.unwrap_or_default())?;
+        Ok(Reading { data, series, excerpts })
     }
+
+    /// Reads a run's folder except for its trace, so the series lack the activity of disks and links.
+    pub(crate) fn without_trace(folder: &RunFolder) -> Result<Reading, ReportError> {
+        let data = Data::read(folder)?;
+        let series = series_of(folder, &data, Activity::default())?;
+        Ok(Reading { data, series, excerpts: None })
+    }
+}
+
+/// Computes the series. For a run that has not measured its outages, they follow from its single sends.
+fn series_of(folder: &RunFolder, data: &Data, activity: Activity) -> Result<Series, ReportError> {
+    let sends = match data.waits {
+        Some(_) => Sends::default(),
+        None => Sends::read(&folder.path().join("operations.csv"), &data.run)?,
+    };
+    Ok(Series::of(data, activity, &sends))
+}
+
+/// The activity and the excerpts of a run, from its trace or from what a long run has stored. `None` if it has neither.
+pub(crate) fn read_trace(folder: &RunFolder, data: &mut Data) -> Result<Option<(Activity, Excerpts)>, ReportError> {
+    let mut excerpts = Excerpts::new(data.run.zero_ns, windows(data));
+    if let Some(activity) = data.activity.take() {
+        excerpts.fill_from(folder, !data.verdict.violations.is_empty())?;
+        return Ok(Some((activity, excerpts)));
+    }
+    let path = folder.path().join(trace::FILE);
+    let is_empty = path.metadata().is_ok_and(|file| file.len() == 0);
+    if is_empty || !stored::exists(&path) {
+        return Ok(None);
+    }
+    let file = TraceFile::open(&path)?;
+    excerpts.labels = file.labels().to_vec();
+    let mut meter = ActivityMeter::new(data.run.zero_ns, data.bins);
+    // A page is of use even if the hash does not match. A replay checks it.
+    let _hash = file.read(|events| {
+        meter.add(events);
+        excerpts.add(events);
+        Ok(())
+    })?;
+    Ok(Some((meter.finish(&data.run), excerpts)))
+}
+
+/// The windows of the space-time diagram: the first violation, then the faults in the order of time, or else the beginning.
+fn windows(data: &Data) -> Vec<Times> {
+    let of_violation = data.verdict.violations.first().map(|first| excerpts::around_violation(first, data.run.end_s));
+    let faults = data.faults.iter().filter(|fault| fault.happened());
+    let of_faults = faults.map(|fault| excerpts::around_fault(fault.began_s));
+    let all = Vec::from_iter(of_violation.into_iter().chain(of_faults).take(excerpts::MOST_WINDOWS));
+    if all.is_empty() { vec![excerpts::BEGINNING] } else { all }
 }

@@ -1,16 +1,15 @@
-//! The contents of `series.csv`: the state of replicas over time. Offsets are kept at the end of each bin, so that
-//! their size does not grow with the length of the run. Changes of leader and ISR and truncations are kept exactly.
+//! The state of replicas over time. Offsets are kept at the end of each bin in which they change, so that their size grows
+//! neither with the length of the run nor with idle partitions. Changes of leader and ISR and truncations are kept exactly.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::path::Path;
 
-use tribunal_contract::{SortedMap, StableSort};
+use tribunal_contract::StableSort;
 
 use crate::ReportError;
-use crate::figures::bins::Bins;
-use crate::figures::operations::{number, partition_order};
-use crate::text::from_cell;
+use crate::figures::bins::{Binned, Bins};
+use crate::figures::operations::{Numbered, by_partition, is_internal};
+use crate::figures::replica_rows::{ReplicaName, ReplicaRows, ReplicaState, Row};
+use crate::figures::totals::grown;
 
 /// A replica over time.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,10 +18,17 @@ pub struct Replica {
     pub partition: String,
     /// The id of the broker.
     pub broker: u32,
-    /// Its log end offset at the end of each bin. -1 where it was not observed.
-    pub log_end: Vec<i64>,
-    /// Its high watermark at the end of each bin. -1 where it was not observed, as for a follower on Kafka.
-    pub high_watermark: Vec<i64>,
+    /// Its offsets at the end of each bin in which they have changed.
+    pub offsets: Binned<Offsets>,
+}
+
+/// The offsets of a replica.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Offsets {
+    /// Its log end offset. -1 if it was not observed.
+    pub log_end: i64,
+    /// Its high watermark. -1 if it was not observed, as for a follower on Kafka.
+    pub high_watermark: i64,
 }
 
 /// The start of a replica as leader.
@@ -86,8 +92,8 @@ pub struct Replicas {
     pub partitions: Vec<String>,
     /// Every replica, by partition and broker.
     pub all: Vec<Replica>,
-    /// The log end offset of each partition's leader at the end of each bin.
-    pub leader_end: BTreeMap<String, Vec<i64>>,
+    /// The log end offset of each partition's leader at the end of each bin in which it has changed.
+    pub leader_end: BTreeMap<String, Binned<i64>>,
     /// Every start of a leader, in the order of time. Times before zero belong to the warm-up.
     pub leader_starts: Vec<LeaderStart>,
     /// Every leader epoch that a replica learned of.
@@ -98,21 +104,6 @@ pub struct Replicas {
     pub truncations: Vec<Truncation>,
 }
 
-/// A replica in one row of the file. An epoch or offset of -1 was not observed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReplicaState {
-    pub(crate) leader: bool,
-    pub(crate) epoch: i32,
-    pub(crate) log_end: i64,
-    pub(crate) high_watermark: i64,
-    pub(crate) isr_size: Option<u32>,
-}
-
-impl ReplicaState {
-    const UNKNOWN: ReplicaState =
-        ReplicaState { leader: false, epoch: -1, log_end: -1, high_watermark: -1, isr_size: None };
-}
-
 /// The newest leader of a partition.
 #[derive(Clone, Copy)]
 struct Leader {
@@ -121,214 +112,165 @@ struct Leader {
     isr: u32,
 }
 
-/// The state of reading the file.
+/// A replica while the rows are read.
+struct ReplicaSoFar {
+    state: ReplicaState,
+    /// The number of its partition.
+    partition: u32,
+    replica: Replica,
+}
+
+/// A partition while the rows are read.
+#[derive(Default)]
+struct PartitionSoFar {
+    leader: Option<Leader>,
+    leader_end: Binned<i64>,
+}
+
+/// The state of reading the rows.
 struct Reading {
     bins: Bins,
-    /// The number of bins sampled so far.
-    sampled: usize,
-    replicas: SortedMap<(String, u32), (ReplicaState, Replica)>,
-    leaders: SortedMap<String, Leader>,
+    partition_names: Numbered,
+    partitions: Vec<PartitionSoFar>,
+    replicas: Vec<Option<ReplicaSoFar>>,
     out: Replicas,
 }
 
 impl Replicas {
-    /// Reads the file. The result is empty if the file does not exist.
-    ///
-    /// # Errors
-    /// If it cannot be read, or a row is not the state of a replica.
-    pub fn read(path: &Path, bins: Bins) -> Result<Replicas, ReportError> {
+    /// Reads the rows of a run.
+    pub(crate) fn read(rows: &ReplicaRows, bins: Bins) -> Result<Replicas, ReportError> {
         let mut reading = Reading {
             bins,
-            sampled: 0,
-            replicas: SortedMap::new(),
-            leaders: SortedMap::new(),
+            partition_names: Numbered::default(),
+            partitions: Vec::new(),
+            replicas: Vec::new(),
             out: Replicas::default(),
         };
-        read_rows(path, |time_s, partition, broker, state| reading.take(time_s, partition, broker, state))?;
+        rows.for_each(|row, name| reading.take(row, name))?;
         Ok(reading.finish())
     }
-}
 
-/// Passes on the time, the partition, the broker and the state of each row. A file that does not exist has none.
-pub(crate) fn read_rows(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState)) -> Result<(), ReportError> {
-    if has_only_observed_watermarks(path)? {
-        return read_until(path, |time_s, partition, broker, state| {
-            take(time_s, partition, broker, state);
-            false
-        });
+    /// The replicas of a partition, by broker.
+    pub(crate) fn of_partition(&self, partition: &str) -> &[Replica] {
+        let first = self.all.partition_point(|replica| by_partition(&replica.partition, partition).is_lt());
+        let count = self.all[first..].iter().take_while(|replica| replica.partition == partition).count();
+        &self.all[first..first + count]
     }
-    let mut watermarks: SortedMap<(String, u32), LegacyWatermark> = SortedMap::new();
-    read_until(path, |time_s, partition, broker, state| {
-        let watermark = watermarks.entry((partition.to_owned(), broker)).or_default();
-        let high_watermark = watermark.observed(state);
-        take(time_s, partition, broker, ReplicaState { high_watermark, ..state });
-        false
-    })
-}
 
-/// Whether every high watermark in the file was observed.
-///
-/// Earlier releases had no empty cells. For Kafka they gave a follower the high watermark 0, or its last one as leader. An empty
-/// cell, or a follower whose high watermark changes, shows that the file is not of that kind.
-fn has_only_observed_watermarks(path: &Path) -> Result<bool, ReportError> {
-    let mut last_watermarks = SortedMap::new();
-    let mut is_proven = false;
-    read_until(path, |_, partition, broker, state| {
-        let previous = last_watermarks.insert((partition.to_owned(), broker), state.high_watermark).unwrap_or(0);
-        let has_empty_cell = state.epoch < 0 || state.high_watermark < 0;
-        let changes_on_follower = !state.leader && state.high_watermark != previous;
-        is_proven = has_empty_cell || changes_on_follower;
-        is_proven
-    })?;
-    Ok(is_proven)
-}
-
-/// A replica's high watermark in a file of an earlier release, which has placeholders where nothing was observed.
-#[derive(Default)]
-struct LegacyWatermark {
-    /// The value in the replica's last row as leader.
-    last_as_leader: i64,
-    /// Whether the value has changed since the replica became leader. From then on it is no placeholder.
-    is_real: bool,
-}
-
-impl LegacyWatermark {
-    /// Takes the replica's next row. Returns its high watermark, or -1 if that is a placeholder.
-    fn observed(&mut self, state: ReplicaState) -> i64 {
-        if !state.leader {
-            self.is_real = false;
-        } else if state.high_watermark != self.last_as_leader {
-            self.last_as_leader = state.high_watermark;
-            self.is_real = true;
+    /// The starts of leaders by partition, each list in the order of time.
+    pub(crate) fn leader_starts_by_partition(&self) -> BTreeMap<&str, Vec<&LeaderStart>> {
+        let mut by_partition = BTreeMap::<&str, Vec<_>>::new();
+        for start in &self.leader_starts {
+            by_partition.entry(&start.partition).or_default().push(start);
         }
-        if self.is_real { state.high_watermark } else { -1 }
+        by_partition
     }
-}
 
-/// Passes on rows as they are written, until `take` returns true.
-fn read_until(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState) -> bool) -> Result<(), ReportError> {
-    if !crate::files::stored::exists(path) {
-        return Ok(());
-    }
-    let mut reader = csv::Reader::from_reader(crate::files::stored::open(path).map_err(ReportError::io(path))?);
-    let (mut row, mut partition) = (csv::ByteRecord::new(), String::new());
-    while reader.read_byte_record(&mut row).map_err(|error| ReportError::csv(path, error))? {
-        let Some((time_s, broker, state)) = parse(&row, &mut partition) else {
-            let line = row.position().map_or(0, csv::Position::line);
-            return Err(ReportError::Corrupt { path: path.to_owned(), why: format!("line {line}: not a replica") });
-        };
-        if take(time_s, &partition, broker, state) {
-            break;
+    /// The changes of ISRs by partition, each list in the order of time.
+    pub(crate) fn isr_by_partition(&self) -> BTreeMap<&str, Vec<&IsrChange>> {
+        let mut by_partition = BTreeMap::<&str, Vec<_>>::new();
+        for change in &self.isr {
+            by_partition.entry(&change.partition).or_default().push(change);
         }
+        by_partition
     }
-    Ok(())
-}
 
-/// The time, the broker and the state of a row of `series.csv`, or `None` if the row is malformed. The name of its partition
-/// goes into the buffer `partition`, which saves an allocation for each row.
-fn parse(row: &csv::ByteRecord, partition: &mut String) -> Option<(f64, u32, ReplicaState)> {
-    let field = |column: usize| from_cell(row.get(column).unwrap_or_default());
-    // An empty cell means that the value was not observed.
-    let observed = |column: usize| if row.get(column)?.is_empty() { Some(-1) } else { number::<i64>(field(column)) };
-    let time_s = number(field(0))?;
-    let topic = std::str::from_utf8(field(1)).ok()?;
-    let partition_index = number::<u32>(field(2))?;
-    let broker = number(field(3))?;
-    let state = ReplicaState {
-        leader: field(4) == b"true",
-        epoch: observed(5)?.try_into().ok()?,
-        log_end: observed(6)?,
-        high_watermark: observed(7)?,
-        isr_size: number(field(8)),
-    };
-    partition.clear();
-    write!(partition, "{topic}/{partition_index}").ok()?;
-    Some((time_s, broker, state))
-}
-
-impl Reading {
-    /// Handles a row: ends the bins before its time, and records how the replica differs from its previous row.
-    fn take(&mut self, time_s: f64, partition: &str, broker: u32, now: ReplicaState) {
-        while self.sampled + 1 < self.bins.count && time_s >= self.bins.start_s(self.sampled + 1) {
-            self.sample();
+    /// At most `most` of these partitions, in their order: those with the most elections during the workload, and among
+    /// equals those whose ISR has changed most often.
+    pub(crate) fn most_disturbed<'p>(&self, partitions: &'p [String], most: usize) -> Vec<&'p String> {
+        let mut disturbances = BTreeMap::<&str, (usize, usize)>::new();
+        for start in self.leader_starts.iter().filter(|start| start.time_s >= 0.0) {
+            disturbances.entry(&start.partition).or_default().0 += 1;
         }
-        let was = self.replace_state(partition, broker, now);
-        let partition = partition.to_owned();
+        for change in self.isr.iter().filter(|change| change.time_s >= 0.0) {
+            disturbances.entry(&change.partition).or_default().1 += 1;
+        }
+        highest(partitions, most, |name| disturbances.get(name.as_str()).copied())
+    }
+
+    /// Records the truncation, the new epoch and the start as leader that a row shows. `was` is the replica's earlier state.
+    fn add_changes(&mut self, row: Row, name: &ReplicaName, was: ReplicaState) {
+        let Row { time_s, state: now, .. } = row;
+        let (partition, broker, epoch) = (&name.partition, name.broker, now.epoch);
         let is_truncated = now.log_end >= 0 && now.log_end < was.log_end;
         if is_truncated {
             let (from, to) = (was.log_end, now.log_end);
-            self.out.truncations.push(Truncation { time_s, partition: partition.clone(), broker, from, to });
+            self.truncations.push(Truncation { time_s, partition: partition.clone(), broker, from, to });
         }
-        let epoch = now.epoch;
         let has_new_role_or_epoch = was.leader != now.leader || was.epoch != epoch;
         if has_new_role_or_epoch && epoch >= 0 {
-            let leads = now.leader;
-            self.out.epochs.push(EpochChange { time_s, partition: partition.clone(), broker, epoch, leads });
+            self.epochs.push(EpochChange { time_s, partition: partition.clone(), broker, epoch, leads: now.leader });
         }
         if has_new_role_or_epoch && now.leader {
-            self.out.leader_starts.push(LeaderStart { time_s, partition: partition.clone(), broker, epoch });
-        }
-        if now.leader {
-            self.lead(time_s, partition, Leader { broker, epoch, isr: now.isr_size.unwrap_or(0) });
+            self.leader_starts.push(LeaderStart { time_s, partition: partition.clone(), broker, epoch });
         }
     }
+}
 
-    /// Stores the state of a replica, and returns its previous one. That is all unknown for a new replica.
-    fn replace_state(&mut self, partition: &str, broker: u32, now: ReplicaState) -> ReplicaState {
-        let past_bins = self.sampled;
-        let (stored, _) = self.replicas.entry((partition.to_owned(), broker)).or_insert_with(|| {
-            let unobserved = vec![-1; past_bins];
-            let partition = partition.to_owned();
-            let replica = Replica { partition, broker, log_end: unobserved.clone(), high_watermark: unobserved };
-            (ReplicaState::UNKNOWN, replica)
+/// At most `most` items, in their order: those with the highest ranks, and among equals the first ones.
+pub(crate) fn highest<T, R: Ord>(items: &[T], most: usize, rank: impl Fn(&T) -> R) -> Vec<&T> {
+    let mut ranked = Vec::from_iter(items.iter().map(|item| std::cmp::Reverse(rank(item))).zip(0..items.len()));
+    ranked.sort_unstable();
+    ranked.truncate(most);
+    ranked.sort_unstable_by_key(|(_, index)| *index);
+    ranked.into_iter().map(|(_, index)| &items[index]).collect()
+}
+
+impl Reading {
+    /// Handles a row: keeps its offsets, and records how the replica differs from its previous row.
+    fn take(&mut self, row: Row, name: &ReplicaName) {
+        let now = row.state;
+        let bin = self.bins.of_time(row.time_s);
+        let known = grown(&mut self.replicas, row.replica).get_or_insert_with(|| ReplicaSoFar {
+            state: ReplicaState::UNKNOWN,
+            partition: self.partition_names.number(&name.partition),
+            replica: Replica { partition: name.partition.clone(), broker: name.broker, offsets: Binned::default() },
         });
-        let was = std::mem::replace(stored, now);
+        known.replica.offsets.change_to(bin, Offsets { log_end: now.log_end, high_watermark: now.high_watermark });
+        let was = std::mem::replace(&mut known.state, now);
         // A leader that restarts and goes on in the same epoch was not elected again, so a log without an epoch keeps its role.
         if now.epoch < 0 && now.log_end >= 0 {
-            stored.leader = was.leader;
-            stored.epoch = was.epoch;
+            known.state.leader = was.leader;
+            known.state.epoch = was.epoch;
         }
-        was
+        self.out.add_changes(row, name, was);
+        let partition = grown(&mut self.partitions, known.partition);
+        if now.leader
+            && let Some(size) =
+                partition.lead(Leader { broker: name.broker, epoch: now.epoch, isr: now.isr_size.unwrap_or(0) })
+        {
+            self.out.isr.push(IsrChange { time_s: row.time_s, partition: name.partition.clone(), size });
+        }
+        if partition.leader.is_some_and(|leader| leader.broker == name.broker) {
+            partition.leader_end.change_to(bin, now.log_end.max(0));
+        }
     }
 
-    /// Handles the row of a leader. Only the newest epoch counts: an old leader may not know its successor yet.
-    fn lead(&mut self, time_s: f64, partition: String, leader: Leader) {
-        let known = self.leaders.get(&partition);
-        if known.is_some_and(|known| known.epoch > leader.epoch) {
-            return;
-        }
-        if leader.isr > 0 && known.is_none_or(|known| known.isr != leader.isr) {
-            self.out.isr.push(IsrChange { time_s, partition: partition.clone(), size: leader.isr });
-        }
-        self.leaders.insert(partition, leader);
-    }
-
-    /// Ends a bin: keeps the current offsets as its sample.
-    fn sample(&mut self) {
-        for (now, replica) in self.replicas.values_mut() {
-            replica.log_end.push(now.log_end);
-            replica.high_watermark.push(now.high_watermark);
-        }
-        for (partition, leader) in &self.leaders {
-            let end = self.replicas.get(&(partition.clone(), leader.broker)).map_or(0, |(now, _)| now.log_end.max(0));
-            let ends = self.out.leader_end.entry(partition.clone()).or_default();
-            ends.resize(self.sampled, 0);
-            ends.push(end);
-        }
-        self.sampled += 1;
-    }
-
-    fn finish(mut self) -> Replicas {
-        while self.sampled < self.bins.count {
-            self.sample();
-        }
+    fn finish(self) -> Replicas {
         let mut out = self.out;
-        out.all = self.replicas.into_values().map(|(_, replica)| replica).collect();
-        out.all.stable_sort_by_key(|replica| (partition_order(&replica.partition), replica.broker));
+        for (name, partition) in self.partition_names.names().iter().zip(self.partitions) {
+            if partition.leader.is_some() {
+                out.leader_end.insert(name.clone(), partition.leader_end);
+            }
+        }
+        out.all = self.replicas.into_iter().flatten().map(|known| known.replica).collect();
+        out.all.stable_sort_by(|a, b| by_partition(&a.partition, &b.partition).then(a.broker.cmp(&b.broker)));
         out.partitions = out.all.iter().map(|replica| replica.partition.clone()).collect();
         out.partitions.dedup();
-        out.partitions
-            .stable_sort_by_key(|partition| partition.starts_with("__") || partition.starts_with("_schemas/"));
+        out.partitions.stable_sort_by_key(|partition| is_internal(partition) || partition.starts_with("_schemas/"));
         out
+    }
+}
+
+impl PartitionSoFar {
+    /// Handles the row of a leader, and returns the size of its ISR if that is new. Only the newest epoch counts: an old
+    /// leader may not know its successor yet.
+    fn lead(&mut self, leader: Leader) -> Option<u32> {
+        if self.leader.is_some_and(|known| known.epoch > leader.epoch) {
+            return None;
+        }
+        let before = self.leader.replace(leader);
+        let has_new_isr = leader.isr > 0 && before.is_none_or(|known| known.isr != leader.isr);
+        has_new_isr.then_some(leader.isr)
     }
 }

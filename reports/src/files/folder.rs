@@ -24,7 +24,12 @@ pub struct RunFolder {
     path: PathBuf,
     /// The locked folder, if this command has claimed it.
     _lock: Option<Arc<fs::File>>,
+    /// Whether a long run stores its figures here in place of its large files.
+    may_be_brief: bool,
 }
+
+/// The figures that a long run stores in place of its large files. The file is always compressed.
+pub(crate) const FIGURES: &str = "figures.jsonl";
 
 impl PartialEq for RunFolder {
     fn eq(&self, other: &RunFolder) -> bool {
@@ -35,12 +40,14 @@ impl PartialEq for RunFolder {
 impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 23] = [
+const FILES: [&str; 26] = [
     "answer.json",
     "steps.json",
     "cluster.jsonl",
     "conditions.json",
+    "excerpts.bin",
     "faults.jsonl",
+    "figures.jsonl.zst",
     "groups.jsonl",
     "history.jsonl",
     "inputs.json",
@@ -57,6 +64,7 @@ const FILES: [&str; 23] = [
     "system-calls.txt.zst",
     "trace.bin",
     "verdict.json",
+    "violation-excerpt.bin",
     crate::files::waits::FILE,
     "world.txt",
 ];
@@ -119,7 +127,7 @@ impl RunFolder {
                 return Err(ReportError::io(&file)(error));
             }
         }
-        Ok(RunFolder { path: path.to_owned(), _lock: None })
+        Ok(RunFolder { path: path.to_owned(), _lock: None, may_be_brief: false })
     }
 
     /// Creates the folder once no other command claims it, and claims it. The claim ends with the last clone.
@@ -156,7 +164,7 @@ impl RunFolder {
     /// If it has no `verdict.json`. The error names the folders of runs inside it.
     pub fn open(path: &Path) -> Result<RunFolder, ReportError> {
         if path.join("verdict.json").is_file() {
-            return Ok(RunFolder { path: path.to_owned(), _lock: None });
+            return Ok(RunFolder { path: path.to_owned(), _lock: None, may_be_brief: false });
         }
         let corrupt = |why: String| ReportError::Corrupt { path: path.to_owned(), why };
         if !path.exists() {
@@ -172,6 +180,27 @@ impl RunFolder {
     /// The path of the folder.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Lets a long run store only its figures here, and leave out its trace, history, observations, operations and series.
+    #[must_use]
+    pub fn brief_if_long(self) -> RunFolder {
+        RunFolder { may_be_brief: true, ..self }
+    }
+
+    /// Whether [`RunFolder::brief_if_long`] applies.
+    pub fn may_be_brief(&self) -> bool {
+        self.may_be_brief
+    }
+
+    /// Whether it has the figures of a long run in place of the large files.
+    pub fn is_brief(&self) -> bool {
+        stored::exists(&self.path.join(FIGURES))
+    }
+
+    /// Whether an export in this format needs large files that the folder of a long run has left out.
+    pub fn lacks_files_of(&self, format: Format) -> bool {
+        format != Format::Csv && self.is_brief() && !stored::exists(&self.path.join("operations.csv"))
     }
 
     /// Writes a text file.

@@ -29,6 +29,7 @@ pub mod steps;
 pub mod stored;
 pub(crate) mod subjects;
 pub(crate) mod tables;
+pub(crate) mod trace;
 pub(crate) mod verdict;
 pub(crate) mod waits;
 pub mod whole_file;

@@ -34,6 +34,23 @@ pub struct RunRecord {
     pub reached: BTreeMap<String, u64>,
 }
 
+impl RunRecord {
+    /// The names of its processes.
+    pub(crate) fn node_names(&self) -> NodeNames<'_> {
+        NodeNames(self.nodes.iter().map(|node| (node.id, node.name.as_str())).collect())
+    }
+}
+
+/// The names of a run's processes, by their ids.
+pub(crate) struct NodeNames<'r>(BTreeMap<u32, &'r str>);
+
+impl NodeNames<'_> {
+    /// The name of a process, or `node 7` if the run does not know it.
+    pub(crate) fn of(&self, node: tribunal_contract::NodeId) -> String {
+        self.0.get(&node.0).map_or_else(|| format!("node {}", node.0), |name| (*name).to_owned())
+    }
+}
+
 /// A process of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
@@ -65,6 +82,13 @@ pub enum Role {
     Producer,
     /// A broker's old machine, which runs on beside the one that has replaced it.
     Zombie,
+}
+
+impl Role {
+    /// Whether a client of this role serves the checks, and is no part of the workload.
+    pub const fn is_helper(self) -> bool {
+        matches!(self, Role::Admin | Role::Auditor | Role::Prober)
+    }
 }
 
 /// A topic of a run.

@@ -153,7 +153,8 @@ impl Write for Sink {
 /// Writes the plain form of each large file of `folder` into `out`, which may be the same folder.
 pub(crate) fn unpack(folder: &Path, out: &Path) -> Result<(), crate::ReportError> {
     fs::create_dir_all(out).map_err(crate::ReportError::io(out))?;
-    for name in LARGE.into_iter().filter(|name| exists(&folder.join(name))) {
+    // The operations come last, because they mark a long run's folder as complete.
+    for name in LARGE.into_iter().chain(["operations.csv"]).filter(|name| exists(&folder.join(name))) {
         let (from, to) = (folder.join(name), out.join(name));
         let copy = || -> io::Result<()> {
             let part = part_beside(&to)?;

@@ -10,7 +10,7 @@ use crate::files::stored::Sink;
 use crate::text::{cell, is_formula};
 
 /// A row of `series.csv`: the state of a replica at a time. An epoch or offset of -1 was not observed, and its cell is empty.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SeriesRow {
     /// Simulated time in seconds.
     pub time_s: f64,
@@ -50,7 +50,7 @@ mod or_empty {
 }
 
 /// A row of `operations.csv`: an operation of a client.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OperationRow {
     /// The name of the client.
     pub client: String,
@@ -178,5 +178,5 @@ impl<R: Serialize + Header> Table<R> {
 }
 
 fn writer(sink: Sink) -> csv::Writer<Sink> {
-    csv::WriterBuilder::new().has_headers(false).from_writer(sink)
+    csv::WriterBuilder::new().has_headers(false).buffer_capacity(1 << 16).from_writer(sink)
 }

@@ -1,26 +1,63 @@
 //! Writes a file so that it appears whole or not at all, even on a full disk or beside another command.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
-use std::path::Path;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
 
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, TempPath};
 
 /// Replaces or creates a file. An existing one keeps its permissions, and stays as it is if the write fails.
 pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    let path = path.as_ref();
-    let old = fs::symlink_metadata(path).ok();
-    // A rename would put a plain file in the place of a link, a pipe or a device such as /dev/stdout.
-    if old.as_ref().is_some_and(|old| !old.is_file()) {
-        return fs::write(path, contents);
+    let mut file = WholeFile::create(path.as_ref())?;
+    file.write_all(contents.as_ref())?;
+    file.finish()
+}
+
+/// A file that is written in pieces. It replaces an existing one, with the same permissions, only once it is finished.
+pub(crate) struct WholeFile {
+    path: PathBuf,
+    out: BufWriter<File>,
+    /// Where the pieces go until then. `None` if they go straight to `path`.
+    part: Option<TempPath>,
+}
+
+impl WholeFile {
+    pub(crate) fn create(path: &Path) -> io::Result<WholeFile> {
+        let old = fs::symlink_metadata(path).ok();
+        // A rename would put a plain file in the place of a link, a pipe or a device such as /dev/stdout.
+        if old.as_ref().is_some_and(|old| !old.is_file()) {
+            return Ok(WholeFile { path: path.to_owned(), out: BufWriter::new(File::create(path)?), part: None });
+        }
+        let (file, part) = part_beside(path)?.into_parts();
+        if let Some(old) = old {
+            file.set_permissions(old.permissions())?;
+        }
+        Ok(WholeFile { path: path.to_owned(), out: BufWriter::with_capacity(1 << 16, file), part: Some(part) })
     }
-    let part = part_beside(path)?;
-    if let Some(old) = old {
-        part.as_file().set_permissions(old.permissions())?;
+
+    /// Gives the file its name.
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        self.out.flush()?;
+        if let Some(part) = self.part {
+            part.persist(&self.path)?;
+        }
+        Ok(())
     }
-    part.as_file().write_all(contents.as_ref())?;
-    part.persist(path)?;
-    Ok(())
+}
+
+impl Write for WholeFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.out.write(bytes)
+    }
+
+    #[inline]
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.out.write_all(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
 }
 
 /// Creates a file, or fails with [`io::ErrorKind::AlreadyExists`].

@@ -28,11 +28,9 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
         _ => write_pictures(&panels, &scene, &charts, options.png)?,
     }
     series.write(data, &folder.path().join("csv"))?;
-    let trace = folder.path().join("trace.bin");
-    let cursor = Cursor::read(folder, data, &answer, &reading.trace)?;
+    let cursor = Cursor::read(folder, data, &answer, reading.excerpts.as_ref())?;
     let (output, steps) = (&folder.read_output()?, &Steps::read(folder)?);
     let page = RunPage { reading: &reading, answer, output, steps, cursor, panels: &panels, scene: &scene };
-    let page = page.render().map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
-    folder.write_text("report.html", &page)?;
+    folder.write_text("report.html", &page.render())?;
     Ok(folder.path().join("report.html"))
 }

@@ -200,11 +200,11 @@ fn figures_of_a_known_run_are_exact() {
     let effect = &series.recovery.effects[0];
     assert_eq!((effect.elections, effect.isr_shrinks, effect.failed, effect.unknown), (1, 1, 1, 0));
     assert_eq!(data.replicas.truncations.len(), 1, "b1 had 6 records and has 5");
-    let last = *series.lag.all[0].records.last().unwrap();
+    let last = *series.lag.all[0].records.values().last().unwrap();
     assert_eq!(last, Some(0), "the consumer has read all 17 records");
     let activity = &series.activity;
     assert_eq!((activity.sent, activity.delivered), (2, 1));
-    let syncs: Vec<_> = activity.syncs["b1"].iter().filter(|bin| bin.count > 0).collect();
+    let syncs: Vec<_> = activity.syncs["b1"].values().filter(|bin| bin.count > 0).collect();
     assert!(syncs.len() == 1 && (syncs[0].slowest_ms - 4.0).abs() < 1e-6 && syncs[0].queue == 1, "{syncs:?}");
     assert_eq!(activity.down[0].until_s, Some(6.0));
 }
@@ -388,7 +388,8 @@ fn owners_rebalances_and_lag_of_a_known_group_are_exact() {
         groups.rebalances.iter().map(|it| (it.generation, it.members, it.began_s, it.ended_s)).collect();
     assert_eq!(rebalances, [(1, 1, 0.5, 1.0), (2, 2, 4.0, 5.5), (3, 1, 8.0, 8.25)]);
     let [lag] = &groups.lag[..] else { panic!("{:?}", groups.lag) };
-    let records = [2.0, 2.85, 6.0, 8.5, 9.5].map(|time_s| lag.records[data.bins.of_time(time_s)]);
+    let records = [2.0, 2.85, 6.0, 8.5, 9.5]
+        .map(|time_s| lag.records.carried(data.bins).nth(data.bins.of_time(time_s)).flatten().copied().flatten());
     assert_eq!(records, [None, Some(2), Some(5), Some(13), Some(0)]);
 }
 

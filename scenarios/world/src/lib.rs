@@ -49,7 +49,7 @@
 //! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `outside.rs`, `kernel/attachment.rs`, `phases/real.rs` |
 //! | runs whose clients are a user's program | `phases/served.rs`, `kernel/observer/reported.rs` |
 //! | request faults | `requests/mod.rs`, `kernel/gate.rs`, `faults/requests.rs` |
-//! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
+//! | the files of a long run | `phases/long.rs` decides; `recording/part.rs` and `recording/background.rs` carry; `recording/spool.rs` writes all files, and `recording/brief.rs` only figures |
 //! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
 //!
 //! The world knows one run at a time. It knows neither which seeds are worth running nor what is shown to people.

@@ -455,6 +455,16 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.landmarks()
     }
 
+    /// Takes the events of the trace so far, if it is recorded. Its labels and its hash go on.
+    pub fn take_trace(&mut self) -> Option<Trace> {
+        self.world.tracer.take()
+    }
+
+    /// Records no more timers and observations. The hash still takes them in.
+    pub fn keep_outline_of_trace(&mut self) {
+        self.world.tracer.keep_outline();
+    }
+
     /// Drops the events of the trace so far. Its labels and its hash go on.
     pub fn clear_trace(&mut self) {
         self.world.tracer.clear();

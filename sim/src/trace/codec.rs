@@ -4,7 +4,7 @@
 
 use tribunal_contract::{ConnId, Lane, NodeId, SyncOp, Time, TimerId};
 
-use super::{Trace, TraceEvent, TraceKind};
+use super::{Rolling, Trace, TraceEvent, TraceKind};
 
 const MAGIC: &[u8; 8] = b"tribunal";
 const VERSION: u32 = 2;
@@ -92,28 +92,21 @@ impl Trace {
 
     /// Checks an encoded trace without keeping its events, and returns its hash.
     pub fn verify(bytes: &[u8]) -> Result<u64, TraceError> {
-        let (mut reader, mut rolling) = (TraceReader::new(bytes)?, super::Rolling::START);
-        for event in &mut reader {
-            let event = event?;
-            if event.kind.is_event() {
-                rolling.take(&event);
-            }
-        }
-        let (recorded, found) = (reader.recorded, rolling.0);
-        if found == recorded { Ok(found) } else { Err(TraceError::HashMismatch { recorded, found }) }
+        let mut reader = TraceReader::new(bytes)?;
+        reader.try_for_each(|event| event.map(drop))?;
+        reader.checked_hash()
     }
 
     /// Reads what [`Trace::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Trace, TraceError> {
         let mut reader = TraceReader::new(bytes)?;
-        let labels = core::mem::take(&mut reader.labels);
-        let trace = Trace { labels, events: (&mut reader).collect::<Result<_, _>>()? };
-        let (recorded, found) = (reader.recorded, trace.hash());
-        if found == recorded { Ok(trace) } else { Err(TraceError::HashMismatch { recorded, found }) }
+        let events = (&mut reader).collect::<Result<_, _>>()?;
+        reader.checked_hash()?;
+        Ok(Trace { labels: reader.labels, events })
     }
 }
 
-/// Reads the events of a trace one by one, so that a long trace need not fit in memory. It does not check the hash.
+/// Reads the events of a trace one by one, so that a long trace need not fit in memory.
 #[derive(Debug)]
 pub struct TraceReader<'a> {
     /// The labels that events refer to by index.
@@ -125,15 +118,20 @@ pub struct TraceReader<'a> {
     left: u64,
     at: u64,
     seq: u64,
+    /// The hash of the events so far.
+    rolling: Rolling,
 }
 
 impl<'a> TraceReader<'a> {
+    /// No event takes more bytes than this.
+    pub const MAX_EVENT_LENGTH: usize = 96;
+
     /// Reads the header of what [`Trace::encode`] wrote.
     ///
     /// # Errors
     /// Fails if the bytes are no trace, or a trace of another version.
     pub fn new(bytes: &'a [u8]) -> Result<TraceReader<'a>, TraceError> {
-        let mut input = Input { bytes, position: 0 };
+        let mut input = Input { bytes, position: 0, skipped: 0 };
         if input.array::<8>().ok().as_ref() != Some(MAGIC) {
             return Err(TraceError::NotATrace);
         }
@@ -149,7 +147,28 @@ impl<'a> TraceReader<'a> {
             labels.push(label.to_owned());
         }
         let left = input.number()?;
-        Ok(TraceReader { labels, recorded, input, left, at: 0, seq: 0 })
+        Ok(TraceReader { labels, recorded, input, left, at: 0, seq: 0, rolling: Rolling::START })
+    }
+
+    /// The number of bytes that the reader has been given and has not read.
+    pub fn unread(&self) -> usize {
+        self.input.bytes.len() - self.input.position
+    }
+
+    /// Goes on in the next piece of the file, which begins with the bytes that are [unread](Self::unread).
+    pub fn continued(self, bytes: &[u8]) -> TraceReader<'_> {
+        let TraceReader { labels, recorded, input, left, at, seq, rolling } = self;
+        let input = Input { bytes, position: 0, skipped: input.skipped + input.position };
+        TraceReader { labels, recorded, input, left, at, seq, rolling }
+    }
+
+    /// The hash of the trace, once all events are read.
+    ///
+    /// # Errors
+    /// If the events have another hash than the one that the trace records.
+    pub fn checked_hash(&self) -> Result<u64, TraceError> {
+        let (recorded, found) = (self.recorded, self.rolling.0);
+        if found == recorded { Ok(found) } else { Err(TraceError::HashMismatch { recorded, found }) }
     }
 
     fn read(&mut self) -> Result<Option<TraceEvent>, TraceError> {
@@ -158,7 +177,11 @@ impl<'a> TraceReader<'a> {
             return if whole { Ok(None) } else { Err(self.input.corrupt()) };
         }
         let event = self.input.event(self.seq, self.at)?;
-        (self.at, self.seq) = (event.at.0, self.seq + u64::from(event.kind.is_event()));
+        self.at = event.at.0;
+        if event.kind.is_event() {
+            self.seq += 1;
+            self.rolling.take(&event);
+        }
         self.left -= 1;
         Ok(Some(event))
     }
@@ -244,11 +267,13 @@ fn put_event(out: &mut Vec<u8>, event: &TraceEvent, last: u64) {
 struct Input<'a> {
     bytes: &'a [u8],
     position: usize,
+    /// The number of bytes of the file that come before `bytes`.
+    skipped: usize,
 }
 
 impl<'a> Input<'a> {
     const fn corrupt(&self) -> TraceError {
-        TraceError::Corrupt { position: self.position }
+        TraceError::Corrupt { position: self.skipped + self.position }
     }
 
     fn take(&mut self, len: u64) -> Result<&'a [u8], TraceError> {

@@ -197,14 +197,45 @@ impl Trace {
 pub(crate) struct Tracer {
     rolling: Rolling,
     seq: u64,
-    record: Option<Box<Trace>>,
+    record: Option<Box<Record>>,
     /// The starts, stops and faults, which are so few that every run keeps them.
     landmarks: Trace,
 }
 
+/// The trace so far, while it is recorded.
+#[derive(Clone, Debug)]
+struct Record {
+    trace: Trace,
+    /// Whether timers and observations are left out.
+    is_outline: bool,
+    /// Labels with their indexes, each in a slot that follows from its address.
+    recent_labels: [Option<(&'static str, u16)>; LABEL_SLOTS],
+}
+
+/// A prime, so that the addresses of labels spread over all slots.
+const LABEL_SLOTS: usize = 251;
+
+impl Record {
+    /// The index of a label. The address only saves the search, and never decides the result.
+    #[inline]
+    fn label(&mut self, label: &'static str) -> u16 {
+        let slot = &mut self.recent_labels[label.as_ptr().addr() % LABEL_SLOTS];
+        match *slot {
+            Some((known, index)) if core::ptr::eq(known, label) => index,
+            _ => slot.insert((label, self.trace.label(label))).1,
+        }
+    }
+}
+
 impl Tracer {
     pub(crate) fn new(record: bool) -> Tracer {
-        Tracer { rolling: Rolling::START, seq: 0, record: record.then(Box::default), landmarks: Trace::default() }
+        let empty = || Record { trace: Trace::default(), is_outline: false, recent_labels: [None; LABEL_SLOTS] };
+        Tracer {
+            rolling: Rolling::START,
+            seq: 0,
+            record: record.then(|| Box::new(empty())),
+            landmarks: Trace::default(),
+        }
     }
 
     #[inline]
@@ -215,8 +246,11 @@ impl Tracer {
         if matches!(kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost | TraceKind::Started { .. }) {
             self.landmarks.events.push(event);
         }
-        if let Some(trace) = &mut self.record {
-            trace.events.push(event);
+        if let Some(record) = &mut self.record {
+            let is_detail = matches!(kind, TraceKind::Observed { .. } | TraceKind::Timer { .. });
+            if !(is_detail && record.is_outline) {
+                record.trace.events.push(event);
+            }
         }
     }
 
@@ -247,19 +281,20 @@ impl Tracer {
         conn: ConnId,
         message: impl FnOnce() -> (&'static str, usize),
     ) {
-        if let Some(trace) = &mut self.record {
+        if let Some(record) = &mut self.record {
             let (label, bytes) = message();
-            let (label, bytes) = (trace.label(label), u32::try_from(bytes).unwrap_or(u32::MAX));
-            let kind = TraceKind::Sent { conn, label, bytes };
-            trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
+            let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+            let kind = TraceKind::Sent { conn, label: record.label(label), bytes };
+            record.trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
         }
     }
 
     /// Notes a request for a sync while recording.
     #[inline]
     pub(crate) fn sync_asked(&mut self, at: u64, node: NodeId, op: SyncOp) {
-        if let Some(trace) = &mut self.record {
-            trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind: TraceKind::SyncAsked { op } });
+        if let Some(record) = &mut self.record {
+            let kind = TraceKind::SyncAsked { op };
+            record.trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
         }
     }
 
@@ -267,13 +302,30 @@ impl Tracer {
     #[inline]
     pub(crate) fn label(&mut self, label: impl FnOnce() -> &'static str) -> u16 {
         match &mut self.record {
-            Some(trace) => trace.label(label()),
+            Some(record) => record.label(label()),
             None => 0,
         }
     }
 
+    /// Takes the recorded events, with a copy of the labels.
+    pub(crate) fn take(&mut self) -> Option<Trace> {
+        let trace = &mut self.record.as_mut()?.trace;
+        // The next part is likely to be as long as this one.
+        let next = Vec::with_capacity(trace.events.len() + trace.events.len() / 8);
+        Some(Trace { labels: trace.labels.clone(), events: core::mem::replace(&mut trace.events, next) })
+    }
+
+    /// Leaves timers and observations out of the recorded events from now on.
+    pub(crate) fn keep_outline(&mut self) {
+        if let Some(record) = &mut self.record {
+            record.is_outline = true;
+        }
+    }
+
     pub(crate) fn clear(&mut self) {
-        self.record.iter_mut().for_each(|trace| trace.events = Vec::new());
+        if let Some(record) = &mut self.record {
+            record.trace.events = Vec::new();
+        }
     }
 
     pub(crate) const fn hash(&self) -> u64 {
@@ -281,6 +333,6 @@ impl Tracer {
     }
 
     pub(crate) fn trace(&self) -> Option<&Trace> {
-        self.record.as_deref()
+        self.record.as_ref().map(|record| &record.trace)
     }
 }

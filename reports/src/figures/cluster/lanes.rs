@@ -1,12 +1,13 @@
 //! The lane of each node: when it was down, paused, cut off, under another fault, or the active controller.
 
 use serde::Serialize;
-use tribunal_contract::{SortedMap, StableSort};
-use tribunal_sim::trace::{TraceError, TraceKind, TraceReader};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_sim::trace::TraceKind;
 
 use super::records::{ClusterChange, ClusterRecord, ProcessState};
 use super::{Millis, millis};
 use crate::figures::data::Data;
+use crate::figures::excerpts::Excerpts;
 use crate::words::{list, spell_brokers};
 use crate::{FaultRecord, Role};
 
@@ -104,15 +105,15 @@ struct Lanes<'d> {
 }
 
 /// The lanes of the brokers, then of the apps, then of the clients.
-pub(super) fn read(data: &Data, records: &[ClusterRecord], trace: &[u8]) -> Result<Vec<Lane>, TraceError> {
+pub(super) fn read(data: &Data, records: &[ClusterRecord], excerpts: Option<&Excerpts>) -> Vec<Lane> {
     let mut lanes = Lanes { data, all: SortedMap::new() };
     lanes.add_apps(records);
-    if !trace.is_empty() {
-        lanes.add_processes(trace)?;
+    if let Some(excerpts) = excerpts {
+        lanes.add_processes(excerpts);
     }
     lanes.add_controllers(records);
     data.faults.iter().filter(|fault| fault.happened()).for_each(|fault| lanes.add_fault(fault, records));
-    Ok(lanes.finish())
+    lanes.finish()
 }
 
 impl Lanes<'_> {
@@ -140,14 +141,13 @@ impl Lanes<'_> {
     }
 
     /// Adds the starts, stops and pauses of processes that the trace shows. The lanes of apps must be there already.
-    fn add_processes(&mut self, trace: &[u8]) -> Result<(), TraceError> {
-        let (reader, run) = (TraceReader::new(trace)?, &self.data.run);
-        let label_of = |name: &str| reader.labels.iter().position(|label| label == name).map(|place| place as u16);
+    fn add_processes(&mut self, excerpts: &Excerpts) {
+        let run = &self.data.run;
+        let label_of = |name: &str| excerpts.labels.iter().position(|label| label == name).map(|place| place as u16);
         let (pause, resume) = (label_of("Pause"), label_of("Resume"));
         let names: SortedMap<u32, &str> = run.nodes.iter().map(|node| (node.id, node.name.as_str())).collect();
         let brokers = Vec::from_iter(self.data.brokers().map(|node| node.id));
-        for event in reader {
-            let event = event?;
+        for event in &excerpts.of_processes {
             let activity = match event.kind {
                 TraceKind::Crashed => Activity::Inactive(Kind::Down, "down"),
                 TraceKind::Halted => Activity::Inactive(Kind::Down, "stopped"),
@@ -173,7 +173,6 @@ impl Lanes<'_> {
             }
             lane.enter(at, activity);
         }
-        Ok(())
     }
 
     /// A controller is active until it stops or the next one takes over.
@@ -248,7 +247,9 @@ impl Lanes<'_> {
     /// if a fault struck it.
     fn finish(mut self) -> Vec<Lane> {
         let mut lanes = Vec::new();
-        for node in &self.data.run.nodes {
+        let nodes = &self.data.run.nodes;
+        let apps_with_instances = SortedSet::from_iter(nodes.iter().filter_map(|node| node.name.strip_suffix("/0")));
+        for node in nodes {
             let lane = self.all.remove(&node.name).unwrap_or_default();
             let is_of_scenario = match node.role {
                 Role::Broker | Role::Zombie => true,
@@ -256,8 +257,7 @@ impl Lanes<'_> {
                 Role::Admin | Role::Auditor | Role::Prober => false,
             };
             // An app with several instances has a node besides theirs.
-            let is_first_instance = |other: &crate::NodeRecord| other.name.strip_suffix("/0") == Some(&node.name);
-            let has_instances = self.data.run.nodes.iter().any(is_first_instance);
+            let has_instances = apps_with_instances.contains(node.name.as_str());
             let is_struck = lane.spans.iter().any(|span| matches!(span.kind, Kind::Cut | Kind::Fault));
             if is_struck || (is_of_scenario && !has_instances) {
                 let broker = (node.role == Role::Broker).then_some(node.id);

@@ -18,6 +18,7 @@ mod state;
 use serde::Serialize;
 
 use crate::figures::data::Data;
+use crate::figures::excerpts::Excerpts;
 use crate::{ReportError, RunFolder};
 
 pub(crate) use crate::figures::cluster::lanes::Lane;
@@ -43,12 +44,16 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// `trace` has the bytes of `trace.bin`, if the run has one.
-    pub(crate) fn read(folder: &RunFolder, data: &Data, trace: &[u8], detail: &Detail) -> Result<Cluster, ReportError> {
-        let (records, series) = (ClusterRecord::read_all(folder)?, folder.path().join("series.csv"));
-        let lanes = lanes::read(data, &records, trace)
-            .map_err(|error| ReportError::Corrupt { path: folder.path().join("trace.bin"), why: error.to_string() })?;
-        let (partitions, has_follower_watermarks) = partitions::read(&series, data, &records, detail)?;
+    /// `excerpts` are those of the trace, if the run has one.
+    pub(crate) fn read(
+        folder: &RunFolder,
+        data: &Data,
+        excerpts: Option<&Excerpts>,
+        detail: &Detail,
+    ) -> Result<Cluster, ReportError> {
+        let records = ClusterRecord::read_all(folder)?;
+        let lanes = lanes::read(data, &records, excerpts);
+        let (partitions, has_follower_watermarks) = partitions::read(data, &records, detail)?;
         let is_exact = data.is_simulated() && has_follower_watermarks;
         Ok(Cluster { end: millis(data.run.end_s), is_exact, lanes, partitions })
     }

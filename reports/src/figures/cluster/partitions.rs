@@ -2,17 +2,16 @@
 //!
 //! Every change of role, epoch or ISR is kept, and every truncation. The growth of logs is thinned until it fits a page.
 
-use std::path::Path;
-
 use serde::Serialize;
-use tribunal_contract::{SortedMap, StableSort};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
 use super::records::{ClusterChange, ClusterRecord, Committed};
 use super::{Millis, millis};
 use crate::ReportError;
 use crate::figures::data::Data;
-use crate::figures::operations::{is_internal, partition_order};
-use crate::figures::replicas::{ReplicaState, read_rows};
+use crate::figures::operations::{by_partition, is_internal};
+use crate::figures::replica_rows::{ReplicaName, ReplicaRows, ReplicaState, Row};
+use crate::figures::totals::grown;
 
 /// The samples that the replicas of the main partition may have together, and those of all other partitions.
 const MOST_SAMPLES: usize = 30_000;
@@ -25,6 +24,8 @@ pub(crate) struct Detail {
     /// The times at which all offsets stay exact, ascending.
     pub(crate) times: Vec<Millis>,
     pub(crate) main_partition: Option<String>,
+    /// The partitions that are not wanted at all.
+    pub(crate) left_out: SortedSet<String>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -57,24 +58,26 @@ pub(super) struct Sample {
     is_growth: bool,
 }
 
-impl Partition {
-    /// The replica on a broker. A missing one is inserted in the order of brokers, with the limit `most_samples`.
-    fn replica_or_insert(&mut self, broker: u32, most_samples: impl FnOnce() -> usize) -> &mut Replica {
-        let index = self.replicas.partition_point(|replica| replica.broker < broker);
-        let exists = self.replicas.get(index).is_some_and(|replica| replica.broker == broker);
-        if !exists {
-            let replica = Replica { broker, resolution: 1, samples: Vec::new(), most_samples: most_samples() };
-            self.replicas.insert(index, replica);
-        }
-        &mut self.replicas[index]
-    }
-}
-
 impl Replica {
+    /// A replica without samples.
+    fn new(name: &ReplicaName, data: &Data, detail: &Detail) -> Replica {
+        let resolution = match data.replica_rows {
+            ReplicaRows::File(_) => 1,
+            ReplicaRows::Kept(_) => millis(data.bins.width_s).max(1),
+        };
+        let most_samples = samples_per_replica(&name.partition, data, detail);
+        Replica { broker: name.broker, resolution, samples: Vec::new(), most_samples }
+    }
+
     /// Adds the replica's next state, and thins the samples if they are too many. Offsets stay exact at `exact_times`.
-    fn add(&mut self, at: Millis, state: ReplicaState, exact_times: &[Millis]) {
-        let is_growth = self.samples.last().is_some_and(|last| is_mere_growth(last.state, state));
-        self.push(Sample { at, since: at, state, is_growth }, exact_times);
+    fn add(&mut self, Row { time_s, growing_ms, state, .. }: Row, exact_times: &[Millis]) {
+        let at = millis(time_s);
+        let last = self.samples.last();
+        let is_growth = last.is_some_and(|last| state.is_mere_growth_of(last.state));
+        // The stored time of growth is rounded up, so it may reach back beyond the sample before.
+        let earliest = last.map_or(Millis::MIN, |last| at.min(last.at + 1));
+        let since = earliest.max(at - Millis::from(growing_ms));
+        self.push(Sample { at, since, state, is_growth }, exact_times);
         if self.samples.len() > self.most_samples {
             self.thin(exact_times);
         }
@@ -112,21 +115,6 @@ impl Replica {
     }
 }
 
-/// Whether two states differ only in that the log end offset or the high watermark has grown.
-fn is_mere_growth(old: ReplicaState, new: ReplicaState) -> bool {
-    let only_offsets_differ = ReplicaState { log_end: old.log_end, high_watermark: old.high_watermark, ..new } == old;
-    new != old
-        && only_offsets_differ
-        && stays_or_grows(old.log_end, new.log_end)
-        && stays_or_grows(old.high_watermark, new.high_watermark)
-}
-
-/// Whether an offset stays or grows. An unknown offset (-1) that becomes known does not count as growing.
-fn stays_or_grows(old: i64, new: i64) -> bool {
-    let was_known = old >= 0;
-    old == new || (was_known && old < new)
-}
-
 /// A sample is the time since the one before, the time that it stands for, the log end and the high watermark. Role, epoch and
 /// ISR size follow where it is not mere growth. -1 is unknown.
 fn compact<S: serde::Serializer>(samples: &[Sample], serializer: S) -> Result<S::Ok, S::Error> {
@@ -141,44 +129,60 @@ fn compact<S: serde::Serializer>(samples: &[Sample], serializer: S) -> Result<S:
     }))
 }
 
-/// Reads the replicas' states from the file `series`, and adds what the controller has committed according to `records`.
+/// Reads the replicas' states, and adds what the controller has committed according to `records`.
 ///
 /// Returns the partitions, those of internal topics last, and whether any follower's high watermark is known.
 pub(super) fn read(
-    series: &Path,
     data: &Data,
     records: &[ClusterRecord],
     detail: &Detail,
 ) -> Result<(Vec<Partition>, bool), ReportError> {
+    let (replicas, has_follower_watermarks) = read_replicas(data, detail)?;
     let mut by_name = SortedMap::<String, Partition>::new();
-    let mut has_follower_watermarks = false;
-    read_rows(series, |time_s, name, broker, state| {
-        if !state.leader && state.high_watermark >= 0 {
-            has_follower_watermarks = true;
-        }
-        // `entry` alone would copy the name for every row.
-        let partition = match by_name.get_mut(name) {
-            Some(known) => known,
-            None => by_name.entry(name.to_owned()).or_default(),
-        };
-        let replica = partition.replica_or_insert(broker, || samples_per_replica(name, data, detail));
-        replica.add(millis(time_s), state, &detail.times);
-    })?;
+    for (partition, replica) in replicas {
+        let replicas = &mut by_name.entry(partition).or_default().replicas;
+        replicas.insert(replicas.partition_point(|other| other.broker < replica.broker), replica);
+    }
     for record in records {
-        if let ClusterChange::Partition { partition: name, state } = &record.change {
+        if let ClusterChange::Partition { partition: name, state } = &record.change
+            && !detail.left_out.contains(name)
+        {
             let partition = by_name.entry(name.clone()).or_default();
             partition.committed.push((millis(record.time_s), state.clone()));
         }
     }
     let mut partitions = Vec::from_iter(by_name.into_iter().map(|(name, partition)| Partition { name, ..partition }));
-    partitions.stable_sort_by_key(|partition| (is_internal(&partition.name), partition_order(&partition.name)));
+    partitions
+        .stable_sort_by(|a, b| is_internal(&a.name).cmp(&is_internal(&b.name)).then(by_partition(&a.name, &b.name)));
     Ok((partitions, has_follower_watermarks))
+}
+
+/// Reads the samples of the wanted replicas. Returns each with the name of its partition, and whether any follower's high
+/// watermark is known.
+fn read_replicas(data: &Data, detail: &Detail) -> Result<(Vec<(String, Replica)>, bool), ReportError> {
+    // By the number of the replica: whether it is wanted, once that is known.
+    let mut are_wanted: Vec<Option<bool>> = Vec::new();
+    let mut replicas: Vec<Option<(String, Replica)>> = Vec::new();
+    let mut has_follower_watermarks = false;
+    data.replica_rows.for_each(|row, name| {
+        if !row.state.leader && row.state.high_watermark >= 0 {
+            has_follower_watermarks = true;
+        }
+        let is_wanted =
+            *grown(&mut are_wanted, row.replica).get_or_insert_with(|| !detail.left_out.contains(&name.partition));
+        if is_wanted {
+            let empty = || (name.partition.clone(), Replica::new(name, data, detail));
+            let (_, replica) = grown(&mut replicas, row.replica).get_or_insert_with(empty);
+            replica.add(row, &detail.times);
+        }
+    })?;
+    Ok((replicas.into_iter().flatten().collect(), has_follower_watermarks))
 }
 
 /// A replica's share of [`MOST_SAMPLES`]. The replicas of the main partition share them only with each other.
 fn samples_per_replica(partition: &str, data: &Data, detail: &Detail) -> usize {
     let sharing_replicas = if detail.main_partition.as_deref() == Some(partition) {
-        data.replicas.all.iter().filter(|replica| replica.partition == partition).count()
+        data.replicas.of_partition(partition).len()
     } else {
         data.replicas.all.len()
     };

@@ -8,8 +8,8 @@ use super::records::Committed;
 use super::{Cluster, Millis, millis};
 use crate::figures::data::Data;
 use crate::figures::operations::is_internal;
-use crate::figures::replicas::ReplicaState;
-use crate::files::stored;
+use crate::figures::reading::read_trace;
+use crate::figures::replica_rows::ReplicaState;
 use crate::words::count;
 use crate::{ReportError, RunFolder};
 
@@ -52,11 +52,11 @@ impl ClusterState {
     /// # Errors
     /// If a file of the folder cannot be read.
     pub fn at(folder: &RunFolder, time_s: f64) -> Result<ClusterState, ReportError> {
-        let (data, path) = (Data::read(folder)?, folder.path().join("trace.bin"));
-        let trace =
-            if stored::exists(&path) { stored::read(&path).map_err(ReportError::io(&path))? } else { Vec::new() };
+        let mut data = Data::read(folder)?;
+        let (_, excerpts) = read_trace(folder, &mut data)?.unzip();
         let at = millis(data.run.end_s.min(time_s));
-        let cluster = Cluster::read(folder, &data, &trace, &Detail { times: vec![at], main_partition: None })?;
+        let cluster =
+            Cluster::read(folder, &data, excerpts.as_ref(), &Detail { times: vec![at], ..Detail::default() })?;
         let nodes = cluster.lanes.iter().map(|lane| NodeState { name: lane.name.clone(), states: states(lane, at) });
         Ok(ClusterState {
             time_s: at as f64 / 1e3,

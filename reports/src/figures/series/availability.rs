@@ -1,13 +1,12 @@
 //! The success of sends by partition and by client, and the windows in which a partition acknowledged nothing.
 
-use tribunal_contract::{SortedMap, StableSort};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
+use crate::Outage;
+use crate::figures::bins::Binned;
 use crate::figures::data::Data;
-use crate::figures::operations::{Operation, Outcome, partition_order};
-use crate::{Outage, WaitsRecord};
-
-/// A partition is unavailable if it acknowledges nothing for this long, in seconds, while a record waits for it.
-pub const UNAVAILABLE_AFTER_S: f64 = 0.5;
+use crate::figures::operations::{Operation, Outcome, Sends, by_partition};
+use crate::figures::totals::{SendCounts, UNAVAILABLE_AFTER_S};
 
 /// The success of sends. A record that was never sent and a slow commit count as one each, as in the key figures.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,31 +28,45 @@ pub struct Availability {
 pub struct Share {
     /// The name of the partition or client.
     pub name: String,
-    /// The number of sends in each bin.
-    pub sends: Vec<u64>,
-    /// The number of those sends that were acknowledged, at any later time.
-    pub ok: Vec<u64>,
+    /// The outcomes of the sends in each bin that has any.
+    pub counts: Binned<SendCounts>,
 }
 
 impl Share {
-    fn new(name: String, bins: usize) -> Share {
-        Share { name, sends: vec![0; bins], ok: vec![0; bins] }
+    fn without_sends(name: &str) -> Share {
+        Share { name: name.to_owned(), counts: Binned::default() }
     }
 
-    fn add(&mut self, bin: usize, ok: bool) {
-        self.sends[bin] += 1;
-        self.ok[bin] += u64::from(ok);
+    fn add(&mut self, counts: &Binned<SendCounts>) {
+        for (bin, more) in counts.iter() {
+            self.counts.entry(bin).add(more);
+        }
     }
 
-    /// The share that succeeded over the whole run, from 0 to 1. `None` without sends.
+    /// The outcomes of the sends over the whole run.
+    pub fn sum(&self) -> SendCounts {
+        let mut sum = SendCounts::default();
+        self.counts.values().for_each(|more| sum.add(more));
+        sum
+    }
+
+    /// The share that was acknowledged at any time, from 0 to 1. `None` without sends.
     pub fn total(&self) -> Option<f64> {
-        let sends: u64 = self.sends.iter().sum();
-        (sends > 0).then(|| self.ok.iter().sum::<u64>() as f64 / sends as f64)
+        let SendCounts { sends, acknowledged, .. } = self.sum();
+        (sends > 0).then(|| acknowledged as f64 / sends as f64)
     }
 
-    /// The share that succeeded in a bin, from 0 to 1. `None` without sends.
-    pub(crate) fn in_bin(&self, bin: usize) -> Option<f64> {
-        (self.sends[bin] > 0).then(|| self.ok[bin] as f64 / self.sends[bin] as f64)
+    /// The share that was acknowledged promptly, as objectives count it, from 0 to 1. `None` without sends. Producers retry
+    /// for minutes, so nearly every send succeeds in the end.
+    pub(crate) fn prompt(&self) -> Option<f64> {
+        let SendCounts { sends, prompt, .. } = self.sum();
+        (sends > 0).then(|| prompt as f64 / sends as f64)
+    }
+
+    /// The number of sends that were not acknowledged promptly.
+    pub(crate) fn unavailable_sends(&self) -> u64 {
+        let sum = self.sum();
+        sum.sends.saturating_sub(sum.prompt)
     }
 }
 
@@ -76,78 +89,70 @@ impl Window {
 }
 
 impl Availability {
-    /// Without `waits`, the outages follow from the sends.
-    pub(super) fn of(data: &Data, waits: Option<&WaitsRecord>) -> Availability {
-        let mut all = Availability::within(data, f64::INFINITY);
-        let outages = waits.map_or_else(|| outages_of_sends(data), |waits| without_overlaps(&waits.outages));
+    /// The outages follow from `sends` unless the run has measured them.
+    pub(super) fn of(data: &Data, sends: &Sends) -> Availability {
+        let mut all = Availability::without_outages(data);
+        let outages = match &data.waits {
+            Some(waits) => without_overlaps(&waits.outages),
+            None => outages_of_sends(sends, data.run.end_s),
+        };
         all.longest_s = outages.iter().map(Window::length_s).fold(0.0, f64::max);
         // A window's length is a difference of two times, which may round down.
         all.windows = outages.into_iter().filter(|window| window.length_s() + 1e-10 >= UNAVAILABLE_AFTER_S).collect();
         all.windows.stable_sort_by(|a, b| a.start_s.total_cmp(&b.start_s).then_with(|| a.partition.cmp(&b.partition)));
-        all.add_rows_of_windows(data);
+        all.add_rows_of_windows();
+        all.partitions.stable_sort_by(|a, b| by_partition(&a.name, &b.name));
         all
     }
 
-    /// Counts a send as a success only if it is acknowledged promptly, as objectives do. Producers retry for minutes, so nearly
-    /// every send succeeds in the end.
-    pub(crate) fn prompt(&self, data: &Data) -> Availability {
-        let (windows, longest_s) = (self.windows.clone(), self.longest_s);
-        let mut prompt = Availability { windows, longest_s, ..Availability::within(data, UNAVAILABLE_AFTER_S) };
-        prompt.add_rows_of_windows(data);
-        prompt
-    }
-
-    /// The shares of writes that were acknowledged within `limit_s` seconds: overall, by partition and by client. The result has
-    /// no outages.
-    fn within(data: &Data, limit_s: f64) -> Availability {
-        let (ops, bins) = (&data.operations, data.bins);
-        let empty_shares = |names: &[String]| -> Vec<Share> {
-            names.iter().map(|name| Share::new(name.clone(), bins.count)).collect()
-        };
-        let mut overall = Share::new("all".to_owned(), bins.count);
-        let mut partitions = empty_shares(&ops.partitions);
-        let mut clients = empty_shares(&ops.clients);
-        let send = ops.kind("send");
-        for op in ops.writes() {
-            let took_s = op.took_s(data.run.end_s);
-            // At the end of a run that was cut short, a send may still be acknowledged promptly.
-            let is_decided = op.completed_s.is_finite() || took_s > UNAVAILABLE_AFTER_S;
-            if !is_decided {
-                continue;
-            }
-            // The other writes, a record that was never sent and a slow commit, are always failures.
-            let is_success = Some(op.kind) == send && op.outcome == Outcome::Ok && took_s <= limit_s;
-            let bin = bins.of_time(op.invoked_s);
-            overall.add(bin, is_success);
-            clients[usize::from(op.client)].add(bin, is_success);
-            if let Some(partition) = partitions.get_mut(usize::from(op.partition)) {
-                partition.add(bin, is_success);
+    /// The shares of the writes: overall, by partition and by client.
+    fn without_outages(data: &Data) -> Availability {
+        let (writes, labels) = (&data.totals.writes, &data.totals.labels);
+        let mut overall = Share::without_sends("all");
+        let mut clients = SortedMap::new();
+        for stream in &writes.streams {
+            let client = labels.clients.name(stream.client);
+            overall.add(&stream.counts);
+            clients.entry(client).or_insert_with(|| Share::without_sends(client)).add(&stream.counts);
+        }
+        let mut partitions = Vec::new();
+        for (name, partition) in labels.partitions.names().iter().zip(&writes.partitions) {
+            let has_sends = partition.counts.values().next().is_some();
+            if has_sends {
+                partitions.push(Share { name: name.clone(), counts: partition.counts.clone() });
             }
         }
-        let used = |share: &Share| share.sends.iter().any(|sends| *sends > 0);
-        partitions.retain(used);
-        clients.retain(used);
-        clients.stable_sort_by(|a, b| a.name.cmp(&b.name));
-        Availability { overall, partitions, clients, ..Availability::default() }
+        Availability { overall, partitions, clients: clients.into_values().collect(), ..Availability::default() }
     }
 
     /// Gives every window a row in tables and charts, also that of records which never got a partition.
-    fn add_rows_of_windows(&mut self, data: &Data) {
+    fn add_rows_of_windows(&mut self) {
+        let mut names = SortedSet::from_iter(self.partitions.iter().map(|share| share.name.clone()));
         for window in &self.windows {
-            if !self.partitions.iter().any(|share| share.name == window.partition) {
-                self.partitions.push(Share::new(window.partition.clone(), data.bins.count));
+            if names.insert(window.partition.clone()) {
+                self.partitions.push(Share::without_sends(&window.partition));
             }
         }
-        self.partitions.stable_sort_by_key(|share| partition_order(&share.name));
     }
 
-    /// The sum of a partition's windows, in seconds.
-    pub fn unavailable_s(&self, partition: &str) -> f64 {
-        // An empty `sum` is a negative zero, which would be printed with its sign.
-        self.windows
-            .iter()
-            .filter(|window| window.partition == partition)
-            .fold(0.0, |sum, window| sum + window.length_s())
+    /// The windows of each partition that has any, in the order of time.
+    pub(crate) fn windows_by_partition(&self) -> SortedMap<&str, Vec<&Window>> {
+        let mut by_partition = SortedMap::<&str, Vec<&Window>>::new();
+        for window in &self.windows {
+            by_partition.entry(&window.partition).or_default().push(window);
+        }
+        by_partition
+    }
+
+    /// At most `most` partitions, in their order: those with the longest outages together, and among equals those with the
+    /// most unavailable sends.
+    pub(crate) fn worst_partitions(&self, most: usize) -> Vec<&Share> {
+        let windows = self.windows_by_partition();
+        crate::figures::replicas::highest(&self.partitions, most, |share| {
+            let own = windows.get(share.name.as_str()).into_iter().flatten();
+            let outages_ms: u64 = own.map(|window| (window.length_s() * 1e3) as u64).sum();
+            (outages_ms, share.unavailable_sends())
+        })
     }
 }
 
@@ -182,29 +187,28 @@ fn without_overlaps(outages: &[Outage]) -> Vec<Window> {
 }
 
 /// The outages that the sends show, for a folder without `waits.json`.
-fn outages_of_sends(data: &Data) -> Vec<Window> {
-    let ops = &data.operations;
-    let mut by_partition: Vec<Vec<&Operation>> = vec![Vec::new(); ops.partitions.len()];
-    for op in ops.of_kind("send") {
-        if let Some(sends) = by_partition.get_mut(usize::from(op.partition)) {
-            sends.push(op);
+fn outages_of_sends(sends: &Sends, run_end_s: f64) -> Vec<Window> {
+    let names = sends.labels.partitions.names();
+    let mut by_partition: Vec<Vec<&Operation>> = vec![Vec::new(); names.len()];
+    for send in &sends.all {
+        if let Some(partition) = send.partition {
+            by_partition[partition as usize].push(send);
         }
     }
-    let named = by_partition.into_iter().zip(&ops.partitions);
-    named.flat_map(|(sends, partition)| windows(sends, partition, data.run.end_s)).collect()
+    by_partition.into_iter().zip(names).flat_map(|(sends, partition)| windows(sends, partition, run_end_s)).collect()
 }
 
 /// The windows of one partition, or else its longest wait however short. A window lies between two acknowledgements and begins
 /// when the first record waits.
 fn windows(mut sends: Vec<&Operation>, partition: &str, run_end_s: f64) -> Vec<Window> {
-    let acknowledged = sends.iter().filter(|op| op.outcome == Outcome::Ok && op.completed_s.is_finite());
-    let mut acks_s = Vec::from_iter(acknowledged.map(|op| op.completed_s));
+    let acknowledged = sends.iter().filter(|op| op.outcome == Outcome::Ok && op.is_answered);
+    let mut acks_s = Vec::from_iter(acknowledged.map(|op| op.ended_s));
     acks_s.stable_sort_by(f64::total_cmp);
     // This entry stands for the time after the last acknowledgement.
     acks_s.push(f64::INFINITY);
     sends.stable_sort_by(|a, b| a.invoked_s.total_cmp(&b.invoked_s));
     // A record that was never acknowledged waits only until its failure is known.
-    let answered_s = |op: &Operation| op.completed_s.min(run_end_s);
+    let answered_s = |op: &Operation| op.ended_s.min(run_end_s);
     let mut windows = Vec::<Window>::new();
     let mut first_waiting = 0;
     let mut previous_ack_s = f64::NEG_INFINITY;
@@ -234,13 +238,15 @@ mod tests {
     fn send(invoked_s: f64, completed_s: f64, outcome: Outcome) -> Operation {
         Operation {
             invoked_s,
-            completed_s,
+            ended_s: completed_s.min(20.0),
+            is_answered: completed_s.is_finite(),
             offset: -1,
             records: 1,
             client: 0,
-            kind: 0,
-            partition: 0,
-            error: 0,
+            topic: 0,
+            partition: Some(0),
+            error: None,
+            kind: crate::figures::operations::Kind::Send,
             outcome,
         }
     }

@@ -2,8 +2,10 @@
 
 use tribunal_contract::{SortedMap, StableSort};
 
+use crate::figures::bins::Binned;
 use crate::figures::data::Data;
-use crate::figures::operations::partition_order;
+use crate::figures::operations::by_partition;
+use crate::figures::totals::Reader;
 use crate::files::groups::{GroupEvent, GroupRecord};
 
 /// The consumer groups of a run.
@@ -56,12 +58,9 @@ pub struct CommitLag {
     pub group: String,
     /// The partition.
     pub partition: String,
-    /// The lag in records at the end of each bin. `None` before the first commit.
-    pub records: Vec<Option<i64>>,
+    /// The lag in records at the end of each bin in which it has changed, from the first commit on. It is never `None`.
+    pub records: Binned<Option<i64>>,
 }
-
-/// A partition of a group.
-type Place = (String, String);
 
 impl GroupSeries {
     pub(super) fn of(data: &Data) -> GroupSeries {
@@ -72,11 +71,11 @@ impl GroupSeries {
 /// The times during which members owned partitions, by group, partition and time. An ownership ends when the member gives the
 /// partition up or stops, or else with the run.
 fn owners(data: &Data) -> Vec<Owned> {
-    // The ownerships that have not ended, by partition and member.
-    let mut open: SortedMap<(Place, String), Owned> = SortedMap::new();
+    // The ownerships that have not ended, by member and then by group and partition.
+    let mut open: SortedMap<&str, SortedMap<(&str, &str), Owned>> = SortedMap::new();
     let mut all = Vec::new();
     for record in &data.groups {
-        let key = |partition: &String| ((record.group.clone(), partition.clone()), record.node.clone());
+        let of_member = open.entry(&record.node).or_default();
         let ended_now = |owned: Owned| Owned { to_s: record.time_s, ..owned };
         match record.event {
             GroupEvent::Assigned => {
@@ -89,59 +88,44 @@ fn owners(data: &Data) -> Vec<Owned> {
                         from_s: record.time_s,
                         to_s: data.run.end_s,
                     };
-                    open.insert(key(partition), until_end_of_run);
+                    of_member.insert((&record.group, partition), until_end_of_run);
                 }
             }
             GroupEvent::Lost | GroupEvent::Revoked => {
                 for partition in &record.partitions {
-                    if let Some(owned) = open.remove(&key(partition)) {
+                    if let Some(owned) = of_member.remove(&(record.group.as_str(), partition.as_str())) {
                         all.push(ended_now(owned));
                     }
                 }
             }
-            GroupEvent::Stopped => {
-                for (_, owned) in open.extract_if(.., |(_, member), _| *member == record.node) {
-                    all.push(ended_now(owned));
-                }
-            }
+            GroupEvent::Stopped => all.extend(std::mem::take(of_member).into_values().map(ended_now)),
             GroupEvent::Committed | GroupEvent::Started => {}
         }
     }
-    all.extend(open.into_values());
+    all.extend(open.into_values().flat_map(SortedMap::into_values));
     all.stable_sort_by(|a, b| {
-        let key = |owned: &Owned| (owned.group.clone(), partition_order(&owned.partition));
-        key(a).cmp(&key(b)).then(a.from_s.total_cmp(&b.from_s))
+        a.group.cmp(&b.group).then_with(|| by_partition(&a.partition, &b.partition)).then(a.from_s.total_cmp(&b.from_s))
     });
     all
 }
 
-/// The last offset that each group has committed for each partition in each bin. A bin without a commit has `None`.
-fn commits_by_bin(data: &Data) -> SortedMap<Place, Vec<Option<i64>>> {
-    let mut commits: SortedMap<Place, Vec<Option<i64>>> = SortedMap::new();
-    for record in data.groups.iter().filter(|record| record.event == GroupEvent::Committed) {
-        for partition in &record.partitions {
-            let place = (record.group.clone(), partition.clone());
-            let by_bin = commits.entry(place).or_insert_with(|| vec![None; data.bins.count]);
-            by_bin[data.bins.of_time(record.time_s)] = record.offset;
-        }
-    }
-    commits
-}
-
 /// The lag of the committed offsets, by group and partition. A partition whose leader was never observed is left out.
 fn lag(data: &Data) -> Vec<CommitLag> {
+    let (labels, bins) = (&data.totals.labels, data.bins);
     let mut all = Vec::new();
-    for ((group, partition), commits) in commits_by_bin(data) {
-        let Some(log_ends) = data.replicas.leader_end.get(&partition) else { continue };
-        let mut latest_commit = None;
-        let mut records = Vec::new();
-        for (commit_in_bin, log_end) in commits.into_iter().zip(log_ends) {
-            latest_commit = commit_in_bin.or(latest_commit);
-            records.push(latest_commit.map(|offset: i64| (log_end - offset).max(0)));
+    for place in data.totals.reads.places.iter().filter(|place| place.commits.values().next().is_some()) {
+        let Reader::Group(group) = place.reader else { continue };
+        let partition = labels.partitions.name(place.partition);
+        let Some(log_ends) = data.replicas.leader_end.get(partition) else { continue };
+        let mut records = Binned::default();
+        for (bin, (commit, log_end)) in place.commits.carried(bins).zip(log_ends.carried(bins)).enumerate() {
+            if let Some(offset) = commit {
+                records.change_to(bin, Some((log_end.copied().unwrap_or(0) - offset).max(0)));
+            }
         }
-        all.push(CommitLag { group, partition, records });
+        all.push(CommitLag { group: labels.groups.name(group).to_owned(), partition: partition.to_owned(), records });
     }
-    all.stable_sort_by_key(|lag| (lag.group.clone(), partition_order(&lag.partition)));
+    all.stable_sort_by(|a, b| a.group.cmp(&b.group).then_with(|| by_partition(&a.partition, &b.partition)));
     all
 }
 

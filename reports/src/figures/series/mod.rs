@@ -2,27 +2,27 @@
 //!
 //! Each part is a module of its own and depends on neither charts nor pages. [`Series::write`] writes CSV files.
 
-mod activity;
 mod availability;
 mod groups;
 mod lag;
 mod latency;
 mod rate;
 mod recovery;
+mod sheet;
 mod tables;
 
-pub use activity::{Activity, Down, LinkSeries, SyncBin};
-pub use availability::{Availability, Share, UNAVAILABLE_AFTER_S, Window};
+pub use crate::figures::activity::{Activity, Down, LinkSeries, SyncBin};
+pub use crate::figures::totals::{RawPoint, SendCounts, UNAVAILABLE_AFTER_S};
+pub use availability::{Availability, Share, Window};
 pub use groups::{CommitLag, GroupSeries, Owned, Rebalance};
 pub use lag::{Lag, LagSeries};
 pub(crate) use latency::QUANTILE_NAMES;
-pub(crate) use latency::send_histogram;
-pub use latency::{BinQuantiles, Distribution, Latency, RawPoint};
+pub use latency::{BinQuantiles, Distribution, Latency};
 pub use rate::{Rate, RateSeries};
 pub use recovery::{Effect, Recovery, RecoveryRow};
 
-use crate::WaitsRecord;
 use crate::figures::data::Data;
+use crate::figures::operations::Sends;
 
 /// All series of a run.
 #[derive(Debug)]
@@ -44,12 +44,12 @@ pub struct Series {
 }
 
 impl Series {
-    /// Computes all series. `activity` comes from the trace, which is read separately. With the `waits` that the run has
-    /// measured, the series agree with its key figures.
-    pub(crate) fn of(data: &Data, activity: Activity, waits: Option<&WaitsRecord>) -> Series {
-        let availability = Availability::of(data, waits);
+    /// Computes all series. `activity` comes from the trace, which is read separately. The outages follow from `sends`
+    /// unless the run has measured them.
+    pub(crate) fn of(data: &Data, activity: Activity, sends: &Sends) -> Series {
+        let availability = Availability::of(data, sends);
         Series {
-            latency: Latency::of(data, waits),
+            latency: Latency::of(data),
             rate: Rate::of(data),
             recovery: Recovery::of(data, &availability),
             lag: Lag::of(data),

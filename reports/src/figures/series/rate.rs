@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::SortedMap;
+use tribunal_contract::StableSort;
 
 use crate::figures::data::Data;
 use crate::figures::operations::Outcome;
@@ -31,26 +31,19 @@ pub struct RateSeries {
 
 impl Rate {
     pub(super) fn of(data: &Data) -> Rate {
-        let (ops, bins) = (&data.operations, data.bins);
-        let mut counts: SortedMap<(u16, Outcome), Vec<u64>> = SortedMap::new();
+        let (totals, bins) = (&data.totals, data.bins);
         let mut rate = Rate::default();
-        let assign = ops.kind("assign");
-        for op in ops.all.iter().filter(|op| ops.in_workload[usize::from(op.client)] && Some(op.kind) != assign) {
-            let at = if op.completed_s.is_finite() { op.completed_s } else { op.invoked_s };
-            let bin = bins.of_time(at);
-            counts.entry((op.kind, op.outcome)).or_insert_with(|| vec![0; bins.count])[bin] += u64::from(op.records);
-            let kind = ops.kinds[usize::from(op.kind)].clone();
-            *rate.totals.entry((kind, op.outcome)).or_default() += u64::from(op.records);
-            if op.error != 0 {
-                *rate.errors.entry(ops.errors[usize::from(op.error)].clone()).or_default() += 1;
-            }
+        let mut all = Vec::from_iter(&totals.records);
+        all.stable_sort_by_key(|records| (records.kind, records.outcome));
+        for records in all {
+            let (kind, outcome) = (records.kind.name().to_owned(), records.outcome);
+            rate.totals.insert((kind.clone(), outcome), records.counts.values().sum());
+            let per_second = records.counts.dense(bins).into_iter().map(|count| count as f64 / bins.width_s).collect();
+            rate.all.push(RateSeries { kind, outcome, per_second });
         }
-        let of = |((kind, outcome), counts): ((u16, Outcome), Vec<u64>)| RateSeries {
-            kind: ops.kinds[usize::from(kind)].clone(),
-            outcome,
-            per_second: counts.into_iter().map(|count| count as f64 / bins.width_s).collect(),
-        };
-        rate.all = counts.into_iter().map(of).collect();
+        for (error, count) in &totals.errors {
+            rate.errors.insert(totals.labels.errors.name(*error).to_owned(), *count);
+        }
         rate
     }
 }

@@ -1,11 +1,11 @@
 //! The effects of each fault: elections, shrunken ISRs and failures, and the times until the partition had a leader, an
 //! acknowledgement and a full ISR again.
 
+use tribunal_contract::{SortedMap, SortedSet};
+
 use super::availability::Availability;
-use super::latency::counted_ms;
 use crate::figures::data::Data;
-use crate::figures::operations::{Operation, Outcome};
-use crate::figures::replicas::LeaderStart;
+use crate::figures::replicas::{IsrChange, LeaderStart};
 use crate::files::run::FaultRecord;
 
 /// An election within this time after a fault's beginning or end, in seconds, counts as its effect.
@@ -61,12 +61,11 @@ pub struct Effect {
 impl Recovery {
     pub(super) fn of(data: &Data, availability: &Availability) -> Recovery {
         let rows = rows(data);
-        let sends: Vec<&Operation> = data.operations.of_kind("send").collect();
-        let effect = |(number, fault): (usize, &FaultRecord)| {
-            let blamed = rows.iter().filter(|row| row.fault == number).count();
-            effect(data, availability, &sends, fault, blamed)
-        };
-        let effects = data.faults.iter().enumerate().map(effect).collect();
+        let shrinks_s = isr_shrinks_s(data);
+        let mut effects = Vec::from_iter(data.faults.iter().map(|fault| effect(data, availability, &shrinks_s, fault)));
+        for row in &rows {
+            effects[row.fault].elections += 1;
+        }
         Recovery { rows, effects }
     }
 }
@@ -105,78 +104,103 @@ fn blamed(faults: &[FaultRecord], start: &LeaderStart, old_leader: Option<&Strin
 
 /// A row for the first election that each fault has caused in each partition. Elections of the warm-up do not count.
 fn rows(data: &Data) -> Vec<RecoveryRow> {
-    let mut rows: Vec<RecoveryRow> = Vec::new();
-    let starts = &data.replicas.leader_starts;
-    for (n, start) in starts.iter().enumerate().filter(|(_, start)| start.time_s >= 0.0) {
-        let before = starts[..n].iter().rev().find(|other| other.partition == start.partition);
-        let old_leader = before.and_then(|before| data.brokers().find(|node| node.id == before.broker));
-        let Some(fault) = blamed(&data.faults, start, old_leader.map(|node| &node.name)) else { continue };
-        if rows.iter().any(|row| row.fault == fault && row.partition == start.partition) {
+    let brokers = SortedMap::from_iter(data.brokers().map(|node| (node.id, &node.name)));
+    let ends = Ends::of(data);
+    let mut leaders = SortedMap::<&str, u32>::new();
+    let mut counted = SortedSet::<(usize, &str)>::new();
+    let mut rows = Vec::new();
+    for start in &data.replicas.leader_starts {
+        let before = leaders.insert(&start.partition, start.broker);
+        if start.time_s < 0.0 {
+            continue;
+        }
+        let old_leader = before.and_then(|id| brokers.get(&id).copied());
+        let Some(fault) = blamed(&data.faults, start, old_leader) else { continue };
+        if !counted.insert((fault, &start.partition)) {
             continue;
         }
         let began_s = data.faults[fault].began_s;
         rows.push(RecoveryRow {
             fault,
             partition: start.partition.clone(),
-            before: before.map(|before| before.broker),
+            before,
             leader: start.broker,
             epoch: start.epoch,
             leader_s: start.time_s - began_s,
-            acknowledged_s: first_acknowledgement(data, start).map(|at| at - began_s),
-            full_isr_s: full_isr(data, start).map(|at| at - began_s),
+            acknowledged_s: ends.first_acknowledgement(start).map(|at| at - began_s),
+            full_isr_s: ends.full_isr(start).map(|at| at - began_s),
         });
     }
     rows
 }
 
-/// The time of the first acknowledgement of a send to the partition under this leader.
-fn first_acknowledgement(data: &Data, start: &LeaderStart) -> Option<f64> {
-    let partition = data.operations.partitions.iter().position(|name| *name == start.partition)?;
-    let acknowledged = |op: &&Operation| {
-        usize::from(op.partition) == partition && op.outcome == Outcome::Ok && op.completed_s >= start.time_s
-    };
-    let all = data.operations.of_kind("send").filter(acknowledged).map(|op| op.completed_s);
-    all.min_by(f64::total_cmp)
+/// What ends the recoveries of partitions.
+struct Ends<'d> {
+    /// The time of the first acknowledgement after each start of a leader, by partition.
+    acknowledgements_s: SortedMap<&'d str, &'d [f64]>,
+    /// By partition.
+    isr: std::collections::BTreeMap<&'d str, Vec<&'d IsrChange>>,
+    /// The replication factor of each topic.
+    replication: SortedMap<&'d str, u32>,
 }
 
-/// The first time since the start of this leader at which every replica was in sync.
-fn full_isr(data: &Data, start: &LeaderStart) -> Option<f64> {
-    let topic = start.partition.rsplit_once('/').map_or("", |(topic, _)| topic);
-    let replication = data.run.topics.iter().find(|known| known.name == topic)?.replication;
-    let mut isr = data.replicas.isr.iter().filter(|change| change.partition == start.partition);
-    let at_start = isr.clone().take_while(|change| change.time_s <= start.time_s).last();
-    if at_start.is_some_and(|change| change.size == replication) {
-        return Some(start.time_s);
+impl<'d> Ends<'d> {
+    fn of(data: &'d Data) -> Ends<'d> {
+        let partitions = data.totals.labels.partitions.names().iter().zip(&data.totals.writes.partitions);
+        Ends {
+            acknowledgements_s: partitions
+                .map(|(name, writes)| (&name[..], &writes.first_acknowledgements_s[..]))
+                .collect(),
+            isr: data.replicas.isr_by_partition(),
+            replication: data.run.topics.iter().map(|topic| (topic.name.as_str(), topic.replication)).collect(),
+        }
     }
-    isr.find(|change| change.time_s >= start.time_s && change.size == replication).map(|change| change.time_s)
+
+    /// The time of the first acknowledgement of a send to the partition since the start of this leader.
+    fn first_acknowledgement(&self, start: &LeaderStart) -> Option<f64> {
+        let times_s = self.acknowledgements_s.get(start.partition.as_str())?;
+        times_s.iter().copied().find(|time_s| *time_s >= start.time_s)
+    }
+
+    /// The first time since the start of this leader at which every replica was in sync.
+    fn full_isr(&self, start: &LeaderStart) -> Option<f64> {
+        let topic = start.partition.rsplit_once('/').map_or("", |(topic, _)| topic);
+        let replication = *self.replication.get(topic)?;
+        let changes = self.isr.get(start.partition.as_str())?;
+        let at_start = changes.iter().take_while(|change| change.time_s <= start.time_s).last();
+        if at_start.is_some_and(|change| change.size == replication) {
+            return Some(start.time_s);
+        }
+        let is_full_again = |change: &&&IsrChange| change.time_s >= start.time_s && change.size == replication;
+        changes.iter().find(is_full_again).map(|change| change.time_s)
+    }
 }
 
-/// The effects of one fault on ISRs, sends and availability. The caller has counted its `elections`.
-fn effect(
-    data: &Data,
-    availability: &Availability,
-    sends: &[&Operation],
-    fault: &FaultRecord,
-    elections: usize,
-) -> Effect {
+/// The time of each change that has made an ISR smaller.
+fn isr_shrinks_s(data: &Data) -> Vec<f64> {
+    let mut sizes = SortedMap::<&str, u32>::new();
+    let mut times_s = Vec::new();
+    for change in &data.replicas.isr {
+        let previous = sizes.insert(&change.partition, change.size);
+        if previous.is_some_and(|previous| previous > change.size) {
+            times_s.push(change.time_s);
+        }
+    }
+    times_s
+}
+
+/// The effects of one fault on ISRs, sends and availability, without its elections. `shrinks_s` are the times of all shrinks
+/// of ISRs.
+fn effect(data: &Data, availability: &Availability, shrinks_s: &[f64], fault: &FaultRecord) -> Effect {
     let (began_s, ended_s) = (fault.began_s, end_of(fault));
-    let during = |time_s: f64| began_s <= time_s && time_s <= ended_s;
-    let mut effect = Effect { elections, ..Effect::default() };
-    let isr_changes = &data.replicas.isr;
-    for (index, change) in isr_changes.iter().enumerate().filter(|(_, change)| during(change.time_s)) {
-        let previous = isr_changes[..index].iter().rfind(|other| other.partition == change.partition);
-        if previous.is_some_and(|previous| previous.size > change.size) {
-            effect.isr_shrinks += 1;
-        }
-    }
-    for op in sends.iter().filter(|op| during(op.invoked_s)) {
-        match op.outcome {
-            Outcome::Fail => effect.failed += 1,
-            Outcome::Info => effect.unknown += 1,
-            Outcome::Ok => {}
-        }
-        effect.slowest_ms = effect.slowest_ms.max(counted_ms(op, data).unwrap_or(0.0));
-    }
+    let sends = data.totals.writes.during_fault(began_s, ended_s);
+    let mut effect = Effect {
+        isr_shrinks: shrinks_s.iter().filter(|time_s| (began_s..=ended_s).contains(time_s)).count(),
+        failed: sends.failed,
+        unknown: sends.unknown,
+        slowest_ms: sends.slowest_ms,
+        ..Effect::default()
+    };
     // A window counts from the fault's beginning to its own end, which may be after the fault's.
     for window in availability.windows.iter().filter(|window| window.start_s <= ended_s && window.end_s >= began_s) {
         effect.unavailable_s += window.end_s - window.start_s.max(began_s);

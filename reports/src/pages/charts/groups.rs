@@ -1,10 +1,11 @@
 //! The charts of consumer groups.
 
-use tribunal_contract::SortedSet;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::panel::{Cell, Draw, Layer, Panel};
-use super::panels::{GREY, MOST_LINES, SERIES_COLOURS, lines, ribbons};
+use super::panels::{GREY, MOST_LINES, SERIES_COLOURS, add_lag, lines, ribbons};
 use crate::figures::data::Data;
+use crate::figures::operations::Numbered;
 use crate::figures::series::GroupSeries;
 
 /// The number of partitions with a row. The CSV files have all of them.
@@ -19,13 +20,8 @@ pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
         SERIES_COLOURS[place % (SERIES_COLOURS.len() - 1)]
     };
     let several = groups.rebalances.iter().any(|rebalance| rebalance.group != groups.rebalances[0].group);
-    let mut rows: Vec<String> = Vec::new();
-    let mut row_of = |name: String| {
-        rows.iter().position(|known| *known == name).unwrap_or_else(|| {
-            rows.push(name);
-            rows.len() - 1
-        })
-    };
+    let mut rows = Numbered::default();
+    let mut row_of = |name: String| rows.number(&name) as usize;
     let mut cells = Vec::new();
     for rebalance in &groups.rebalances {
         let length_s = rebalance.ended_s - rebalance.began_s;
@@ -45,8 +41,12 @@ pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
     }
     for owned in &groups.owners {
         let name = if several { format!("{} {}", owned.group, owned.partition) } else { owned.partition.clone() };
+        let row = row_of(name);
+        if row >= MOST_ROWS {
+            break;
+        }
         cells.push(Cell {
-            row: row_of(name),
+            row,
             from: owned.from_s.max(0.0),
             to: owned.to_s,
             colour: colour_of(&owned.member),
@@ -55,7 +55,7 @@ pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
             written: false,
         });
     }
-    rows.truncate(MOST_ROWS);
+    let rows = Vec::from_iter(rows.names().iter().take(MOST_ROWS).cloned());
     cells.retain(|cell| cell.row < MOST_ROWS);
     let mut legend: Vec<(u8, String)> =
         members.iter().take(MOST_LINES).map(|member| (colour_of(member), (*member).to_owned())).collect();
@@ -67,20 +67,14 @@ pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
 
 /// The records that each group has not committed yet.
 pub(super) fn lag(data: &Data, groups: &GroupSeries) -> Panel {
-    let named: SortedSet<&str> = groups.lag.iter().map(|lag| lag.group.as_str()).collect();
-    let layers = named.into_iter().take(MOST_LINES).enumerate().map(|(n, group)| {
-        let of_group = groups.lag.iter().filter(|lag| lag.group == group);
-        let sum = |bin: usize| -> Option<i64> {
-            let known = of_group.clone().filter_map(|lag| lag.records.get(bin).copied().flatten());
-            known.reduce(|a, b| a + b)
-        };
-        let point = |bin| (data.bins.start_s(bin + 1), sum(bin).map_or(f64::NAN, |records| records as f64));
-        Layer {
-            name: group.to_owned(),
-            colour: SERIES_COLOURS[n],
-            draw: Draw::Line,
-            points: (0..data.bins.count).map(point).collect(),
-        }
+    let mut sums_by_group = SortedMap::<&str, Vec<Option<i64>>>::new();
+    for lag in &groups.lag {
+        add_lag(sums_by_group.entry(&lag.group).or_default(), &lag.records, data);
+    }
+    let layers = sums_by_group.into_iter().zip(SERIES_COLOURS).map(|((group, sums), colour)| {
+        let records = sums.into_iter().map(|sum| sum.map_or(f64::NAN, |records| records as f64));
+        let points = records.enumerate().map(|(bin, records)| (data.bins.start_s(bin + 1), records)).collect();
+        Layer { name: group.to_owned(), colour, draw: Draw::Line, points }
     });
     let layers = layers.collect();
     lines("group-lag", "Consumer groups: records that are not committed", "records", data, layers)

@@ -5,10 +5,10 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use super::groups;
 use super::panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
 use crate::ObjectiveRecord;
-use crate::figures::data::Data;
-use crate::figures::operations::{Outcome, is_internal};
+use crate::figures::data::{Binned, Data};
+use crate::figures::operations::{Kind, Outcome, is_internal};
+use crate::figures::replicas::{Offsets, highest};
 use crate::figures::series::{Distribution, QUANTILE_NAMES, Series, Share};
-use crate::files::run::Role;
 
 const BLUE: u8 = 0;
 const ORANGE: u8 = 1;
@@ -26,6 +26,14 @@ pub(super) const SERIES_COLOURS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 7];
 
 /// The number of partitions with a chart of their own. The page names the partitions left out.
 const MOST_PARTITIONS: usize = 12;
+
+/// The number of partitions, and of clients, with a row in a chart of ribbons. The title says if there are more.
+const MOST_ROWS: usize = 60;
+
+/// Elections that are closer than this share of the run have one mark on the time axis.
+const TICK_DISTANCE: f64 = 1e-3;
+/// Up to this number, each election has its own mark.
+const MOST_TICKS: usize = 200;
 
 /// The number of lines that a reader can tell apart.
 pub(super) const MOST_LINES: usize = 8;
@@ -66,10 +74,35 @@ pub fn scene(data: &Data) -> Scene {
         text: format!("b{} leads {} in epoch {}", start.broker, start.partition, start.epoch),
     });
     Scene {
-        elections: elections.collect(),
+        elections: joined(elections.collect(), data.run.end_s * TICK_DISTANCE),
         healed: data.run.healed_s,
         violation: data.verdict.violations.first().map(|violation| violation.time_s),
         ..scene_of(faults, &FAULT_COLOURS)
+    }
+}
+
+/// The marks of elections. If they are too many, one stands for all within `distance_s` seconds after it, and counts them.
+fn joined(ticks: Vec<Tick>, distance_s: f64) -> Vec<Tick> {
+    if ticks.len() <= MOST_TICKS {
+        return ticks;
+    }
+    let mut joined = Vec::new();
+    let mut rest = &ticks[..];
+    while let [first, later @ ..] = rest {
+        let others = later.iter().take_while(|tick| tick.at <= first.at + distance_s).count();
+        let text = if others == 0 { first.text.clone() } else { format!("{}, and {others} more", first.text) };
+        joined.push(Tick { at: first.at, text });
+        rest = &later[others..];
+    }
+    joined
+}
+
+/// The title of a chart that shows `shown` of `all` partitions or clients. It says so if it leaves some out.
+fn title_of_some(title: &str, shown: usize, all: usize) -> String {
+    if shown < all {
+        format!("{title}; the worst {shown} of {} rows", crate::thousands(all as u64))
+    } else {
+        title.to_owned()
     }
 }
 
@@ -134,22 +167,20 @@ fn colour_of(outcome: Outcome) -> u8 {
 /// The chart with a point for each operation, and a layer for each kind and outcome.
 fn latency(data: &Data, series: &Series) -> Panel {
     const SHAPES: [Draw; 3] = [Draw::Circles, Draw::Triangles, Draw::Crosses];
-    let kind_names = &series.latency.kinds;
-    let mut points_by_layer: SortedMap<(u16, Outcome), Vec<(f64, f64)>> = SortedMap::new();
+    // Deliveries, which have no kind, come last.
+    let mut points_by_layer: SortedMap<(bool, Option<Kind>, Outcome), Vec<(f64, f64)>> = SortedMap::new();
     for point in &series.latency.raw {
         // The logarithmic axis cannot show a latency of zero.
         let at = (point.time_s, point.latency_ms.max(1e-3));
-        points_by_layer.entry((point.kind, point.outcome)).or_default().push(at);
+        points_by_layer.entry((point.kind.is_none(), point.kind, point.outcome)).or_default().push(at);
     }
     // The shape tells the kind of operation, and the colour its outcome.
-    let mut shape_of_kind: SortedMap<u16, Draw> = SortedMap::new();
+    let mut shape_of_kind: SortedMap<Option<Kind>, Draw> = SortedMap::new();
     let mut layers = Vec::new();
-    for ((kind, outcome), points) in points_by_layer {
+    for ((is_delivery, kind, outcome), points) in points_by_layer {
         let next_shape = SHAPES[shape_of_kind.len() % SHAPES.len()];
         let draw = *shape_of_kind.entry(kind).or_insert(next_shape);
-        let name = format!("{} {}", kind_names[usize::from(kind)], outcome.name());
-        // Deliveries are the last kind.
-        let is_delivery = usize::from(kind) + 1 == kind_names.len();
+        let name = format!("{} {}", kind.map_or("delivery", Kind::name), outcome.name());
         let colour = if is_delivery && outcome == Outcome::Ok { SKY } else { colour_of(outcome) };
         layers.push(Layer { name, colour, draw, points });
     }
@@ -205,8 +236,11 @@ fn rate(data: &Data, series: &Series) -> Panel {
 }
 
 fn availability(data: &Data, series: &Series) -> Panel {
-    let availability = &series.availability.prompt(data);
-    let shares: Vec<&Share> = availability.partitions.iter().chain(&availability.clients).collect();
+    let availability = &series.availability;
+    let mut shares = availability.worst_partitions(MOST_ROWS);
+    shares.extend(highest(&availability.clients, MOST_ROWS, Share::unavailable_sends));
+    let title = "Availability: sends acknowledged within 0.5 s, by when they were due";
+    let title = title_of_some(title, shares.len(), availability.partitions.len() + availability.clients.len());
     let mut cells = Vec::new();
     for (row, share) in shares.iter().enumerate() {
         share_cells(data, row, share, &mut cells);
@@ -226,30 +260,20 @@ fn availability(data: &Data, series: &Series) -> Panel {
     let rows = shares.iter().map(|share| share.name.clone()).collect();
     let legend = [(BLUE, "all"), (ORANGE, "some"), (VERMILLION, "none"), (GREY, "outage")];
     let legend = legend.map(|(colour, word)| (colour, word.to_owned())).to_vec();
-    Panel {
-        legend,
-        ..ribbons(
-            "availability",
-            "Availability: sends acknowledged within 0.5 s, by when they were due",
-            data,
-            rows,
-            cells,
-        )
-    }
+    Panel { legend, ..ribbons("availability", &title, data, rows, cells) }
 }
 
 /// Joins neighbouring bins of one colour into one cell.
 fn share_cells(data: &Data, row: usize, share: &Share, cells: &mut Vec<Cell>) {
     let first = cells.len();
-    for bin in 0..data.bins.count {
-        let Some(part) = share.in_bin(bin) else { continue };
-        let (colour, strength) = match part {
-            part if part >= 1.0 => (BLUE, 0.35),
-            part if part > 0.0 => (ORANGE, 0.75),
-            _ => (VERMILLION, 0.85),
+    for (bin, counts) in share.counts.iter() {
+        let (colour, strength) = match counts.prompt {
+            0 => (VERMILLION, 0.85),
+            prompt if prompt < counts.sends => (ORANGE, 0.75),
+            _ => (BLUE, 0.35),
         };
         let (from, to) = (data.bins.start_s(bin), data.bins.start_s(bin + 1));
-        let text = format!("{} of {} acknowledged within 0.5 s", share.ok[bin], share.sends[bin]);
+        let text = format!("{} of {} acknowledged within 0.5 s", counts.prompt, counts.sends);
         match cells[first..].last_mut() {
             Some(last) if last.colour == colour && colour == BLUE && (last.to - from).abs() < 1e-9 => {
                 last.to = to;
@@ -262,7 +286,9 @@ fn share_cells(data: &Data, row: usize, share: &Share, cells: &mut Vec<Cell>) {
 
 /// The leader and the leader epoch of each partition over time.
 fn leadership(id: &str, data: &Data, partitions: &[String]) -> Panel {
-    let rows = partitions.to_vec();
+    let rows = Vec::from_iter(data.replicas.most_disturbed(partitions, MOST_ROWS).into_iter().cloned());
+    let title = title_of_some("Leader and leader epoch of each partition", rows.len(), partitions.len());
+    let starts_by_partition = data.replicas.leader_starts_by_partition();
     let brokers: Vec<u32> =
         data.replicas.all.iter().map(|replica| replica.broker).collect::<SortedSet<_>>().into_iter().collect();
     let colour_of = |broker: u32| {
@@ -271,7 +297,7 @@ fn leadership(id: &str, data: &Data, partitions: &[String]) -> Panel {
     };
     let mut cells = Vec::new();
     for (row, partition) in rows.iter().enumerate() {
-        let starts: Vec<_> = data.replicas.leader_starts.iter().filter(|start| &start.partition == partition).collect();
+        let Some(starts) = starts_by_partition.get(partition.as_str()) else { continue };
         for (n, start) in starts.iter().enumerate() {
             let to = starts.get(n + 1).map_or(data.run.end_s, |next| next.time_s);
             if to <= 0.0 {
@@ -289,7 +315,7 @@ fn leadership(id: &str, data: &Data, partitions: &[String]) -> Panel {
         }
     }
     let legend = brokers.iter().map(|broker| (colour_of(*broker), format!("b{broker}"))).collect();
-    Panel { legend, ..ribbons(id, "Leader and leader epoch of each partition", data, rows, cells) }
+    Panel { legend, ..ribbons(id, &title, data, rows, cells) }
 }
 
 fn isr(id: &str, data: &Data, partitions: &[String]) -> Panel {
@@ -308,18 +334,19 @@ fn isr(id: &str, data: &Data, partitions: &[String]) -> Panel {
 
 /// The log end offset and high watermark of each replica of a partition.
 pub(crate) fn offsets(data: &Data, partition: &str) -> Panel {
-    let replicas: Vec<_> = data.replicas.all.iter().filter(|replica| replica.partition == partition).collect();
+    let replicas = data.replicas.of_partition(partition);
     let mut layers = Vec::new();
     for (n, replica) in replicas.iter().take(MOST_LINES).enumerate() {
         let colour = SERIES_COLOURS[n % SERIES_COLOURS.len()];
-        let at_ends = |values: &[i64]| -> Vec<(f64, f64)> {
-            let observed = values.iter().map(|value| if *value < 0 { f64::NAN } else { *value as f64 });
+        let at_ends = |offset_of: fn(&Offsets) -> i64| -> Vec<(f64, f64)> {
+            let offsets = replica.offsets.carried(data.bins).map(|offsets| offsets.map_or(-1, offset_of));
+            let observed = offsets.map(|offset| if offset < 0 { f64::NAN } else { offset as f64 });
             observed.enumerate().map(|(bin, value)| (data.bins.start_s(bin + 1), value)).collect()
         };
-        let log_end = at_ends(&replica.log_end);
+        let log_end = at_ends(|offsets| offsets.log_end);
         let name = |what: &str| format!("b{} {what}", replica.broker);
         layers.push(Layer { name: name("log end"), colour, draw: Draw::Line, points: log_end });
-        let points = at_ends(&replica.high_watermark);
+        let points = at_ends(|offsets| offsets.high_watermark);
         layers.push(Layer { name: name("high watermark"), colour, draw: Draw::Dashes, points });
     }
     layers.retain(|layer| layer.points.iter().any(|(_, offset)| offset.is_finite()));
@@ -337,13 +364,7 @@ fn lag(data: &Data, series: &Series) -> Panel {
             Some(group) => format!("group {group}"),
             None => lag.consumer.clone(),
         };
-        // A bin stays `None` while the reader has no partition.
-        let sums = sums_by_reader.entry(reader).or_insert_with(|| vec![None; data.bins.count]);
-        for (sum, records) in sums.iter_mut().zip(&lag.records) {
-            if let Some(records) = records {
-                *sum = Some(sum.unwrap_or(0) + records);
-            }
-        }
+        add_lag(sums_by_reader.entry(reader).or_default(), &lag.records, data);
     }
     // Each colour is used once, so only the readers with the highest peaks get a line.
     let mut readers = Vec::from_iter(sums_by_reader);
@@ -355,6 +376,16 @@ fn lag(data: &Data, series: &Series) -> Panel {
         Layer { name, colour, draw, points: sums.iter().enumerate().map(point).collect() }
     });
     lines("lag", "Consumer lag", "records", data, layers.collect())
+}
+
+/// Adds the lag in one partition to a reader's sums by bin. A bin stays `None` while the reader has no partition.
+pub(super) fn add_lag(sums: &mut Vec<Option<i64>>, lag: &Binned<Option<i64>>, data: &Data) {
+    sums.resize(data.bins.count, None);
+    for (sum, records) in sums.iter_mut().zip(lag.carried(data.bins)) {
+        if let Some(Some(records)) = records {
+            *sum = Some(sum.unwrap_or(0) + records);
+        }
+    }
 }
 
 /// Adds the peak lag to the chart of lag, whose samples may miss it, and also count records that are not acknowledged.
@@ -402,7 +433,7 @@ fn sync_latency(data: &Data, series: &Series) -> Panel {
         name: broker.clone(),
         colour: SERIES_COLOURS[n],
         draw: Draw::Line,
-        points: broken(bins.iter().enumerate().filter(|(_, b)| b.count > 0).map(|(n, b)| (n, b.slowest_ms)), data),
+        points: broken(bins.iter().filter(|(_, b)| b.count > 0).map(|(n, b)| (n, b.slowest_ms)), data),
     });
     let layers: Vec<Layer> = layers.collect();
     let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| layer.points.iter().map(|(_, y)| *y)));
@@ -414,7 +445,12 @@ fn sync_queue(data: &Data, series: &Series) -> Panel {
         name: broker.clone(),
         colour: SERIES_COLOURS[n],
         draw: Draw::Line,
-        points: bins.iter().enumerate().map(|(n, bin)| (data.bins.middle_s(n), bin.queue as f64)).collect(),
+        points: bins
+            .dense(data.bins)
+            .iter()
+            .enumerate()
+            .map(|(n, bin)| (data.bins.middle_s(n), bin.queue as f64))
+            .collect(),
     });
     let layers = layers.collect();
     lines("sync-queue", "Disk: most syncs under way at once", "syncs", data, layers)
@@ -422,16 +458,19 @@ fn sync_queue(data: &Data, series: &Series) -> Panel {
 
 /// Bytes on the busiest links.
 fn links(data: &Data, series: &Series) -> Panel {
-    let of_workload = |name: &str| !matches!(data.role(name), Some(Role::Admin | Role::Auditor | Role::Prober));
-    let mut busiest: Vec<_> =
-        series.activity.links.iter().filter(|link| of_workload(&link.from) && of_workload(&link.to)).collect();
-    busiest.stable_sort_by_key(|link| std::cmp::Reverse(link.bytes.iter().sum::<u64>()));
-    let layers = busiest.into_iter().take(MOST_LINES).enumerate().map(|(n, link)| Layer {
+    let helpers =
+        SortedSet::from_iter(data.run.nodes.iter().filter(|node| node.role.is_helper()).map(|node| &node.name));
+    let links =
+        series.activity.links.iter().filter(|link| !helpers.contains(&link.from) && !helpers.contains(&link.to));
+    let mut busiest = Vec::from_iter(links.map(|link| (link.bytes.values().sum::<u64>(), link)));
+    busiest.stable_sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
+    let layers = busiest.into_iter().take(MOST_LINES).enumerate().map(|(n, (_, link))| Layer {
         name: format!("{} to {}", link.from, link.to),
         colour: SERIES_COLOURS[n],
         draw: if n % 2 == 0 { Draw::Line } else { Draw::Dashes },
         points: link
             .bytes
+            .dense(data.bins)
             .iter()
             .enumerate()
             .map(|(bin, bytes)| (data.bins.middle_s(bin), *bytes as f64 / 1024.0 / data.bins.width_s))

@@ -4,6 +4,7 @@ use plotters::prelude::*;
 
 use super::draw::{Failure, colour};
 use crate::figures::data::Data;
+use crate::figures::operations::Kind;
 use crate::figures::series::Latency;
 
 const SIZE: (u32, u32) = (240, 56);
@@ -20,9 +21,9 @@ pub(crate) fn thumbnail(data: &Data, latency: &Latency) -> Result<String, Failur
             let corners = [(fault.began_s, 0.0), (fault.ended_s.unwrap_or(fault.began_s), DECADES)];
             Rectangle::new(corners, colour(7).mix(0.18).filled())
         }))?;
-        for (kind, index) in [("delivery", 1), ("send", 0)] {
+        for (kind, index) in [(None, 1), (Some(Kind::Send), 0)] {
             let mut slowest = [None::<f64>; SLICES];
-            for point in latency.raw.iter().filter(|point| latency.kinds[usize::from(point.kind)] == kind) {
+            for point in latency.raw.iter().filter(|point| point.kind == kind) {
                 let slice = &mut slowest[((point.time_s / end_s * SLICES as f64) as usize).min(SLICES - 1)];
                 *slice = Some(point.latency_ms.max(slice.unwrap_or(1.0)));
             }

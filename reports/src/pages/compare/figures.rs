@@ -8,8 +8,10 @@ use tribunal_contract::StableSort;
 use super::doubts::Doubt;
 use super::settings::Settings;
 use crate::figures::data::Data;
-use crate::figures::series::{Distribution, Series, Share, Window, send_histogram};
+use crate::figures::operations::Kind;
+use crate::figures::series::{Distribution, Series, Window};
 use crate::figures::statistics::Mean;
+use crate::figures::totals::Latencies;
 use crate::{FaultRecord, KeyFigures, Reading, ReportError, RunFolder};
 
 /// The figures of a run.
@@ -58,8 +60,7 @@ impl Figures {
         let p50_ms = key_figure(|key| key.send_p50_s).map_or(series_p50_ms, |seconds| seconds * 1e3);
         let p99_ms = key_figure(|key| key.send_p99_s).map_or(series_p99_ms, |seconds| seconds * 1e3);
         let outage_s = key_figure(|key| Some(key.write_outage.as_ref()?.length_s)).unwrap_or(availability.longest_s);
-        let prompt = availability.prompt(data).overall;
-        let available = key_figure(|key| key.availability).or(prompt.total());
+        let available = key_figure(|key| key.availability).or(availability.overall.prompt());
         // An empty `sum` is a negative zero.
         let all_windows_s = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
         let [.., slowest_delivery_ms] = series.latency.delivery.quantiles_ms;
@@ -77,7 +78,7 @@ impl Figures {
             delivery_s: (series.latency.delivery.count > 0).then_some(slowest_delivery_ms / 1e3),
             // The longest wait may be too short for a window.
             outages_s: outage_s.max(covered_s(&availability.windows)),
-            moments: moments(data, series, &prompt),
+            moments: moments(data, series),
             end_s: data.run.end_s,
             faults: data.faults.iter().filter(|fault| fault.happened()).map(Fault::of).collect(),
             available,
@@ -109,8 +110,9 @@ fn violated_properties(data: &Data) -> Vec<String> {
 
 /// The share of the due records that were acknowledged, from 0 to 1. It is 1 if none were due.
 fn acknowledged_share(data: &Data, series: &Series) -> f64 {
-    let due = data.operations.of_kind("send").chain(data.operations.of_kind("unsent")).count();
-    let acknowledged: u64 = series.availability.overall.ok.iter().sum();
+    let of_due_records = data.totals.records.iter().filter(|records| matches!(records.kind, Kind::Send | Kind::Unsent));
+    let due: u64 = of_due_records.flat_map(|records| records.counts.values()).sum();
+    let acknowledged = series.availability.overall.sum().acknowledged;
     if due > 0 { acknowledged as f64 / due as f64 } else { 1.0 }
 }
 
@@ -125,20 +127,15 @@ fn covered_s(windows: &[Window]) -> f64 {
     total_s
 }
 
-/// A moment for each bin with sends. `prompt` counts the sends that were acknowledged promptly.
-fn moments(data: &Data, series: &Series, prompt: &Share) -> Vec<Moment> {
+/// A moment for each bin with sends.
+fn moments(data: &Data, series: &Series) -> Vec<Moment> {
     /// A logarithmic axis cannot show a latency of zero.
     const LEAST_MS: f64 = 1e-3;
     let mut moments = Vec::new();
-    for bin in (0..data.bins.count).filter(|bin| prompt.sends[*bin] > 0) {
+    for (bin, counts) in series.availability.overall.counts.iter() {
         let latencies = series.latency.by_bin.iter().find(|latencies| latencies.bin == bin);
         let p99_ms = latencies.map(|latencies| latencies.quantiles_ms).map(|[_, _, p99_ms, _]| p99_ms.max(LEAST_MS));
-        moments.push(Moment {
-            at_s: data.bins.middle_s(bin),
-            sends: prompt.sends[bin],
-            prompt: prompt.ok[bin],
-            p99_ms,
-        });
+        moments.push(Moment { at_s: data.bins.middle_s(bin), sends: counts.sends, prompt: counts.prompt, p99_ms });
     }
     moments
 }
@@ -195,7 +192,7 @@ impl Group {
             label,
             runs: Vec::new(),
             not_run: 0,
-            sends: send_histogram(None),
+            sends: Latencies::default().histogram(),
             settings: Settings::default(),
             defaults: String::new(),
         }
@@ -206,7 +203,7 @@ impl Group {
         let is_cut_short = doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short);
         if !is_cut_short {
             // Adding cannot fail: both histograms have the same precision and grow on demand.
-            let _ = self.sends.add(send_histogram(Some(data)));
+            let _ = self.sends.add(&series.latency.send_histogram);
         }
         self.defaults.clone_from(&data.conditions.defaults);
         let mut settings = Settings::of(&data.plan);
@@ -227,9 +224,9 @@ impl Group {
     /// # Errors
     /// If the run cannot be read.
     pub fn add_folder(&mut self, folder: &RunFolder) -> Result<(), ReportError> {
-        let Reading { data, series, .. } = Reading::of(folder)?;
+        let Reading { data, series, .. } = Reading::without_trace(folder)?;
         let answer = folder.read_answer()?;
-        let doubt = Doubt::of(&data, &answer, folder.path().join(crate::files::waits::FILE).exists());
+        let doubt = Doubt::of(&data, &answer, data.waits.is_some());
         self.add_run(&data, &series, answer.figures, doubt);
         Ok(())
     }

@@ -9,6 +9,7 @@ mod lines;
 use lines::Line;
 use tribunal_contract::{SortedMap, SortedSet};
 
+use super::Output;
 use crate::{ReportError, RunFolder};
 
 /// A send in flight.
@@ -77,7 +78,7 @@ struct History {
     poll: Option<Poll>,
 }
 
-pub(super) fn history(folder: &RunFolder) -> Result<String, ReportError> {
+pub(super) fn write(folder: &RunFolder, out: &mut Output<'_>) -> Result<(), ReportError> {
     let lines = lines::read(&folder.path().join("history.jsonl"))?;
     let mut history = History::default();
     let begun = lines.iter().filter(|line| line.event == "transaction-begun");
@@ -101,7 +102,7 @@ pub(super) fn history(folder: &RunFolder) -> Result<String, ReportError> {
     for (_, send) in std::mem::take(&mut history.sends) {
         history.give_up(send, end);
     }
-    Ok(history.out.concat())
+    history.out.iter().try_for_each(|line| out.text(line))
 }
 
 impl History {

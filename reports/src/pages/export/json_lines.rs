@@ -3,9 +3,51 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::Output;
+use crate::figures::operations::{Labels, OperationFile};
 use crate::figures::reading::Reading;
+use crate::{ReportError, RunFolder};
 
-pub(super) fn lines(reading: &Reading) -> String {
+/// The line of an operation.
+#[derive(Serialize)]
+#[serde(tag = "type", rename = "operation")]
+struct OperationLine<'l> {
+    client: &'l str,
+    operation: &'static str,
+    invoked_s: f64,
+    completed_s: Option<f64>,
+    outcome: &'static str,
+    partition: Option<&'l str>,
+    offset: Option<i64>,
+    records: u32,
+    error: Option<&'l str>,
+}
+
+/// Writes the figures of a run, and then its operations.
+pub(super) fn write(folder: &RunFolder, out: &mut Output<'_>) -> Result<(), ReportError> {
+    let reading = Reading::without_trace(folder)?;
+    figures(&reading).iter().try_for_each(|line| out.json_line(line))?;
+    let path = folder.path().join("operations.csv");
+    let mut file = OperationFile::open(&path, &reading.data.run)?;
+    let mut labels = Labels::default();
+    while let Some(op) = file.next_of_any_client(&mut labels)? {
+        out.json_line(&OperationLine {
+            client: labels.clients.name(op.client),
+            operation: op.kind.name(),
+            invoked_s: op.invoked_s,
+            completed_s: op.is_answered.then_some(op.ended_s),
+            outcome: op.outcome.name(),
+            partition: op.partition.map(|partition| labels.partitions.name(partition)),
+            offset: (op.offset >= 0).then_some(op.offset),
+            records: op.records,
+            error: op.error.map(|error| labels.errors.name(error)),
+        })?;
+    }
+    Ok(())
+}
+
+/// The lines of everything but the operations.
+fn figures(reading: &Reading) -> Vec<Value> {
     let Reading { data, series, .. } = reading;
     let mut all = vec![tagged("verdict", &data.verdict), tagged("run", &data.run)];
     for (fault, effect) in data.faults.iter().zip(&series.recovery.effects) {
@@ -37,16 +79,7 @@ pub(super) fn lines(reading: &Reading) -> String {
         json!({"type": "latency", "start_s": data.bins.start_s(bin.bin), "sends": bin.count, "p50_ms": p50,
                "p95_ms": p95, "p99_ms": p99, "max_ms": max})
     }));
-    let ops = &data.operations;
-    all.extend(ops.all.iter().map(|op| {
-        json!({"type": "operation", "client": ops.clients[usize::from(op.client)],
-               "operation": ops.kinds[usize::from(op.kind)], "invoked_s": op.invoked_s,
-               "completed_s": op.completed_s.is_finite().then_some(op.completed_s), "outcome": op.outcome.name(),
-               "partition": ops.partitions.get(usize::from(op.partition)),
-               "offset": (op.offset >= 0).then_some(op.offset), "records": op.records,
-               "error": ops.errors.get(usize::from(op.error)).filter(|error| !error.is_empty())})
-    }));
-    all.into_iter().map(|line| line.to_string() + "\n").collect()
+    all
 }
 
 /// A record with its type.

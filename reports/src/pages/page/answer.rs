@@ -11,7 +11,7 @@ use crate::{Answer, Finding, KeyFigures, Outage, ViolationRecord};
 pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
     let (sends, longest_s) = (&series.latency.send, series.availability.longest_s);
     (sends.count > 0).then(|| KeyFigures {
-        acknowledged: series.availability.overall.ok.iter().sum(),
+        acknowledged: series.availability.overall.sum().acknowledged,
         // A run that was cut short has measured no outages.
         write_outage: (longest_s > 0.0).then(|| Outage { length_s: longest_s, ..Outage::default() }),
         send_p50_s: Some(sends.quantiles_ms[0] / 1e3),

@@ -1,13 +1,16 @@
 //! Where the cursor of a run's page opens, and what it says there.
 
 use serde::Serialize;
+use tribunal_contract::SortedSet;
 
 use crate::figures::cluster::{Cluster, Detail, Millis, millis};
 use crate::figures::data::Data;
+use crate::figures::excerpts::Excerpts;
+use crate::figures::summary::MOST_EXACT_FAULTS;
 use crate::{Answer, Finding, PathRow, ReportError, RunFolder, ViolationRecord};
 
-/// The offsets stay exact at the beginnings and ends of this many faults.
-const MOST_FAULTS: usize = 16;
+/// The page has the replicas of this many partitions, besides those that its findings name.
+const MOST_PARTITIONS: usize = 300;
 
 /// What `cluster.js` and `lanes.js` show.
 #[derive(Debug, Serialize)]
@@ -17,6 +20,8 @@ pub(crate) struct Cursor {
     at: Millis,
     partition: Option<String>,
     wrong_steps: Vec<WrongStep>,
+    /// The number of partitions that the page does not have.
+    left_out: usize,
 }
 
 /// An event that has violated an invariant.
@@ -37,7 +42,7 @@ impl Cursor {
         folder: &RunFolder,
         data: &Data,
         answer: &Answer,
-        trace: &[u8],
+        excerpts: Option<&Excerpts>,
     ) -> Result<Option<Cursor>, ReportError> {
         let findings = super::answer::findings(data, answer);
         let main_finding = findings.first().or(answer.outage.as_ref());
@@ -47,8 +52,10 @@ impl Cursor {
         let partition = main_finding
             .and_then(|finding| finding.partition.clone())
             .or_else(|| super::spacetime::partition_in(harm, data));
-        let detail = Detail { times, main_partition: partition.clone() };
-        let cluster = Cluster::read(folder, data, trace, &detail)?;
+        let named = findings.iter().filter_map(|finding| finding.partition.as_ref()).take(MOST_PARTITIONS);
+        let left_out = left_out(data, named.chain(&partition));
+        let detail = Detail { times, main_partition: partition.clone(), left_out };
+        let cluster = Cluster::read(folder, data, excerpts, &detail)?;
         if cluster.lanes.is_empty() {
             return Ok(None);
         }
@@ -56,8 +63,21 @@ impl Cursor {
         let first_violation = violations(data).next().map(|violation| millis(violation.time_s));
         let first_fault = data.faults.iter().find(|fault| fault.happened()).map(|fault| millis(fault.began_s));
         let opens_at = decided.or(first_violation).or(first_fault).unwrap_or(cluster.end);
-        Ok(Some(Cursor { at: opens_at.min(cluster.end), cluster, partition, wrong_steps }))
+        Ok(Some(Cursor {
+            at: opens_at.min(cluster.end),
+            cluster,
+            partition,
+            wrong_steps,
+            left_out: detail.left_out.len(),
+        }))
     }
+}
+
+/// The partitions that are neither `named` nor among the most disturbed ones.
+fn left_out<'n>(data: &'n Data, named: impl Iterator<Item = &'n String>) -> SortedSet<String> {
+    let all = &data.replicas.partitions;
+    let shown = SortedSet::from_iter(named.chain(data.replicas.most_disturbed(all, MOST_PARTITIONS)));
+    all.iter().filter(|partition| !shown.contains(partition)).cloned().collect()
 }
 
 /// The violations of a run, the expected ones last.
@@ -75,7 +95,7 @@ fn exact_times<'f>(findings: impl Iterator<Item = &'f Finding>, data: &Data) -> 
             times_s.extend(path.rows.iter().filter_map(call_time));
         }
     }
-    for fault in data.faults.iter().filter(|fault| fault.happened()).take(MOST_FAULTS) {
+    for fault in data.faults.iter().filter(|fault| fault.happened()).take(MOST_EXACT_FAULTS) {
         times_s.push(fault.began_s);
         times_s.extend(fault.ended_s);
     }

@@ -86,8 +86,8 @@ impl<'p> DrillPage<'p> {
         let path = self.folder.join(run);
         let folder = RunFolder::open(&path)?;
         let data = Data::read(&folder)?;
-        let plot = thumbnail(&data, &Latency::of(&data, folder.read_waits()?.as_ref()))
-            .map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
+        let plot =
+            thumbnail(&data, &Latency::of(&data)).map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
         let cell = |column: &str, text: &str, is_bad: bool| {
             html! { td class=(if is_bad { "n bad" } else { "n" }) data-column=(column) { (text) } }
         };

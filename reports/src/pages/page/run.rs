@@ -2,7 +2,6 @@
 
 use maud::{Html, html};
 use tribunal_contract::{SortedSet, StableSort};
-use tribunal_sim::trace::TraceError;
 
 use super::html::{command, folded, milliseconds, table};
 use super::spacetime::SpaceTime;
@@ -10,7 +9,8 @@ use super::timeline::Timeline;
 use super::{Cursor, PageData, Section, answer, charts, cycle, document, existing_charts};
 use crate::figures::data::Data;
 use crate::figures::operations::{Outcome, is_internal};
-use crate::figures::series::{Distribution, QUANTILE_NAMES, Series, UNAVAILABLE_AFTER_S};
+use crate::figures::replicas::highest;
+use crate::figures::series::{Distribution, QUANTILE_NAMES, RecoveryRow, Series, UNAVAILABLE_AFTER_S};
 use crate::files::steps::Steps;
 use crate::pages::charts::{Overlay, Panel, SHARE_CHARTS, Scene};
 use crate::words::{count, kind_of_note, shown_note, thousands};
@@ -19,6 +19,8 @@ use crate::{Answer, OutputLine, PropertyRecord, Reading, ViolationRecord};
 /// Further notes, and longer tables of faults, are folded.
 const MOST_NOTES: usize = 3;
 const MOST_FAULTS: usize = 12;
+/// The number of rows of a table of partitions. The CSV files have all of them.
+const MOST_ROWS: usize = 100;
 
 /// What the page of a run shows.
 pub(crate) struct RunPage<'r> {
@@ -34,9 +36,9 @@ pub(crate) struct RunPage<'r> {
 }
 
 impl RunPage<'_> {
-    /// The text of the page. It fails if the trace cannot be read.
-    pub(crate) fn render(self) -> Result<String, TraceError> {
-        let RunPage { reading: Reading { data, series, trace }, mut answer, output, steps, cursor, panels, scene } =
+    /// The text of the page.
+    pub(crate) fn render(self) -> String {
+        let RunPage { reading: Reading { data, series, excerpts }, mut answer, output, steps, cursor, panels, scene } =
             self;
         answer.findings = answer::findings(data, &answer);
         // A counterexample has an order of steps, but its times mean nothing.
@@ -51,7 +53,7 @@ impl RunPage<'_> {
             Vec::from_iter(panels.iter().filter(|panel| main.as_ref().is_none_or(|main| main.id != panel.id)).cloned());
         let panels =
             &Vec::from_iter(others.into_iter().chain(main.map(|panel| Panel { id: "main".to_owned(), ..panel })));
-        let spacetime = if trace.is_empty() { SpaceTime::default() } else { SpaceTime::of(data, series, trace)? };
+        let spacetime = excerpts.as_ref().map(|excerpts| SpaceTime::of(data, series, excerpts)).unwrap_or_default();
         let mut sections = vec![
             Section { id: "latency", title: "Latency", body: latency(series) },
             Section { id: "availability", title: "Availability", body: availability(data, series) },
@@ -60,7 +62,7 @@ impl RunPage<'_> {
             Section {
                 id: "spacetime",
                 title: "Space-time",
-                body: if trace.is_empty() { Html::default() } else { space_time(data) },
+                body: if excerpts.is_none() { Html::default() } else { space_time(data) },
             },
             Section { id: "faults", title: "Faults", body: faults(data, series) },
             Section { id: "reached", title: "Reached", body: reached(data) },
@@ -98,7 +100,7 @@ impl RunPage<'_> {
             cluster: cursor.filter(|_| is_timed),
         };
         let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
-        Ok(document(&title, &head(data, &answer, steps, json.cluster.is_some()), &sections, &json))
+        document(&title, &head(data, &answer, steps, json.cluster.is_some()), &sections, &json)
     }
 }
 
@@ -342,21 +344,24 @@ fn latency(series: &Series) -> Html {
 }
 
 fn availability(data: &Data, series: &Series) -> Html {
-    let availability = &series.availability.prompt(data);
+    let availability = &series.availability;
     if availability.overall.total().is_none() && series.recovery.rows.is_empty() {
         return Html::default();
     }
     let share = |of: &crate::figures::series::Share| {
-        of.total().map_or("–".to_owned(), |share| format!("{} %", (share * 1e6 + 1e-6).floor() / 1e4))
+        of.prompt().map_or("–".to_owned(), |share| format!("{} %", (share * 1e6 + 1e-6).floor() / 1e4))
     };
-    let rows = availability.partitions.iter().map(|of| {
-        let windows: Vec<_> = availability.windows.iter().filter(|window| window.partition == of.name).collect();
+    let windows = availability.windows_by_partition();
+    let rows = availability.worst_partitions(MOST_ROWS).into_iter().map(|of| {
+        let windows = windows.get(of.name.as_str()).map_or(&[][..], Vec::as_slice);
         let longest = windows.iter().map(|window| window.length_s()).reduce(f64::max);
+        // An empty `sum` is a negative zero, which would be printed with its sign.
+        let unavailable_s = windows.iter().fold(0.0, |sum, window| sum + window.length_s());
         vec![
             of.name.clone(),
             share(of),
             windows.len().to_string(),
-            format!("{:.2} s", availability.unavailable_s(&of.name)),
+            format!("{unavailable_s:.2} s"),
             longest.map_or("–".to_owned(), |longest| format!("{longest:.2} s")),
         ]
     });
@@ -369,14 +374,35 @@ fn availability(data: &Data, series: &Series) -> Html {
         }
         (charts(&["availability", "rate"]))
         (table(&["partition", "#availability", "#outages", "#in all", "#longest"], &rows))
+        (only_the_worst(availability.partitions.len(), "partition", "availability.csv"))
         h3 { "From each fault to a leader, an acknowledgement, a full ISR" }
         (recovery(data, series))
     }
 }
 
+/// Says that a table has only the worst of `all` rows, and which CSV file has the others. Empty if the table has them all.
+fn only_the_worst(all: usize, noun: &str, file: &str) -> Html {
+    html! {
+        @if all > MOST_ROWS {
+            p class="hint" { "These are the worst " (MOST_ROWS) " of " (count(all as u64, noun)) ". csv/" (file) " has all." }
+        }
+    }
+}
+
+/// The recoveries from faults of the user's partitions, and folded those of internal topics.
 fn recovery(data: &Data, series: &Series) -> Html {
+    let (internal, own): (Vec<_>, Vec<_>) = series.recovery.rows.iter().partition(|row| is_internal(&row.partition));
+    html! {
+        @if own.is_empty() { p class="hint" { "No fault changed a leader of your topics." } } @else { (recoveries(data, &own)) }
+        @if !internal.is_empty() { (folded("Internal topics", &recoveries(data, &internal))) }
+    }
+}
+
+/// The table of these recoveries, or of the slowest ones if they are too many.
+fn recoveries(data: &Data, all: &[&RecoveryRow]) -> Html {
     let time = |time: Option<f64>| time.map_or("–".to_owned(), |time| format!("{time:.3} s"));
-    let rows = series.recovery.rows.iter().map(|row| {
+    let slowest = highest(all, MOST_ROWS, |row| (row.acknowledged_s.unwrap_or(row.leader_s) * 1e3) as u64);
+    let rows = slowest.into_iter().map(|row| {
         let fault = &data.faults[row.fault];
         let before = row.before.map_or("none".to_owned(), |before| format!("b{before}"));
         vec![
@@ -388,11 +414,9 @@ fn recovery(data: &Data, series: &Series) -> Html {
             time(row.full_isr_s),
         ]
     });
-    let (internal, own): (Vec<_>, Vec<_>) = rows.partition(|row| is_internal(&row[1]));
-    let table = |rows| table(&["fault", "partition", "leader", "#to leader", "#to ack", "#to full ISR"], rows);
     html! {
-        @if own.is_empty() { p class="hint" { "No fault changed a leader of your topics." } } @else { (table(&own)) }
-        @if !internal.is_empty() { (folded("Internal topics", &table(&internal))) }
+        (table(&["fault", "partition", "leader", "#to leader", "#to ack", "#to full ISR"], &Vec::from_iter(rows)))
+        (only_the_worst(all.len(), "election", "recovery.csv"))
     }
 }
 

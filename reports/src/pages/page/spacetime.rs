@@ -2,25 +2,18 @@
 
 use serde::Serialize;
 use tribunal_contract::{NodeId, SortedMap, StableSort};
-use tribunal_sim::trace::{Trace, TraceError, TraceEvent, TraceKind, TraceReader};
+use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
 use crate::figures::causal::CausalGraph;
 use crate::figures::data::Data;
+use crate::figures::excerpts::{self, Excerpts};
+use crate::figures::operations::{is_internal, partition_order};
 use crate::figures::series::Series;
 use crate::files::chain::ChainStep;
 
-/// The time that a part shows before and after its subject, in seconds.
-const BEFORE_S: f64 = 0.25;
-const AFTER_S: f64 = 1.25;
-/// The longest time before a violation that its part may cover for the steps of its chain, in seconds.
-const LONGEST_S: f64 = 8.0;
-/// The largest number of trace events in a part. A busier part shows only its end.
-const MOST_EVENTS: usize = 60_000;
 /// Messages of one part, and of all parts together.
 const MOST_MESSAGES: usize = 12_000;
 const MOST_OF_ALL: usize = 30_000;
-/// The largest number of parts.
-const MOST_PARTS: usize = 8;
 /// A message that is sent this shortly before the end of a part, in seconds, may still be in flight and does not count as lost.
 const IN_FLIGHT_S: f64 = 0.05;
 
@@ -73,8 +66,8 @@ struct Subject<'d> {
 }
 
 impl SpaceTime {
-    /// Chooses the parts and reads them from the trace.
-    pub(super) fn of(data: &Data, series: &Series, trace: &[u8]) -> Result<SpaceTime, TraceError> {
+    /// Makes a part of each window of the trace, as long as the page has room for their messages.
+    pub(super) fn of(data: &Data, series: &Series, excerpts: &Excerpts) -> SpaceTime {
         let mut nodes: Vec<&crate::NodeRecord> = data.run.nodes.iter().collect();
         nodes.stable_sort_by_key(|node| (node.role != crate::Role::Broker, node.id));
         let mut diagram = SpaceTime {
@@ -83,11 +76,10 @@ impl SpaceTime {
             ..SpaceTime::default()
         };
         let lanes: SortedMap<u32, u32> = nodes.iter().zip(0..).map(|(node, lane)| (node.id, lane)).collect();
-        let subjects = subjects(data);
-        let cuts = cut_out(data, &subjects, trace)?;
         let mut left = MOST_OF_ALL;
-        for (subject, cut) in subjects.iter().zip(cuts) {
-            diagram.apis.clone_from(&cut.labels);
+        for (subject, window) in subjects(data, excerpts).iter().zip(&excerpts.windows) {
+            let mut cut = excerpts.trace_of(window);
+            diagram.adopt_labels(&mut cut);
             let maker = Maker { data, series, subject, lanes: &lanes };
             let part = maker.part(&cut, left.min(MOST_MESSAGES));
             left = left.saturating_sub(part.messages.len());
@@ -96,47 +88,51 @@ impl SpaceTime {
                 break;
             }
         }
-        Ok(diagram)
+        diagram
+    }
+
+    /// Renumbers the kinds of a part's messages as those of [`SpaceTime::apis`], which all parts share.
+    fn adopt_labels(&mut self, cut: &mut Trace) {
+        let mut shared = Trace { labels: std::mem::take(&mut self.apis), events: Vec::new() };
+        let numbers = Vec::from_iter(cut.labels.iter().map(|label| shared.label(label)));
+        for event in &mut cut.events {
+            if let TraceKind::Delivered { label, .. } | TraceKind::Sent { label, .. } = &mut event.kind {
+                *label = numbers.get(usize::from(*label)).copied().unwrap_or(u16::MAX);
+            }
+        }
+        self.apis = shared.labels;
     }
 }
 
-/// The subjects: the first violation, then the faults in the order of time.
-fn subjects(data: &Data) -> Vec<Subject<'_>> {
+/// The subject of each window: the first violation, then the faults in the order of time, or else the beginning.
+fn subjects<'d>(data: &'d Data, excerpts: &Excerpts) -> Vec<Subject<'d>> {
     let end_s = data.run.end_s;
+    let mut violation = data.verdict.violations.first();
+    let mut faults = data.faults.iter().filter(|fault| fault.happened());
     let mut all = Vec::new();
-    if let Some(violation) = data.verdict.violations.first() {
-        let seen_s = violation.time_s.clamp(0.0, end_s);
-        let steps = violation.chain.iter().map(|step| step.time_s);
-        let last_s = steps.clone().fold(f64::NEG_INFINITY, f64::max);
-        // A violation seen only at the end of a run happened at the last step of its chain.
-        let focus_s = if violation.event.is_none() && last_s.is_finite() { last_s } else { seen_s };
-        let first_s = steps.fold(focus_s, f64::min).max(focus_s - LONGEST_S);
-        all.push(Subject {
-            title: format!("{} at {:.3} s", violation.property, crate::Step::cut_time(focus_s)),
-            from_s: (first_s - BEFORE_S).max(-0.5),
-            to_s: (focus_s + 0.02).min(end_s),
-            focus_s: Some(focus_s),
-            word: "violation",
-            partition: partition_in(&violation.detail, data),
-            chain: &violation.chain,
-        });
-    }
-    let faults =
-        data.faults.iter().filter(|fault| fault.happened()).take(MOST_PARTS - all.len()).map(|fault| Subject {
-            title: format!("{} at {:.3} s", fault.title(), fault.began_s),
-            from_s: fault.began_s - BEFORE_S,
-            to_s: (fault.began_s + AFTER_S).min(end_s),
-            focus_s: Some(fault.began_s),
-            word: "fault",
+    for window in &excerpts.windows {
+        let mut subject = Subject {
+            title: "the beginning of the workload".to_owned(),
+            from_s: *window.times.start(),
+            to_s: window.times.end().min(end_s),
+            focus_s: None,
+            word: "",
             partition: data.replicas.partitions.first().cloned(),
             chain: &[],
-        });
-    all.extend(faults);
-    if all.is_empty() {
-        let title = "the beginning of the workload".to_owned();
-        let partition = data.replicas.partitions.first().cloned();
-        let to_s = 1f64.min(end_s);
-        all.push(Subject { title, from_s: 0.0, to_s, focus_s: None, word: "", partition, chain: &[] });
+        };
+        if let Some(violation) = violation.take() {
+            let focus_s = excerpts::time_of_violation(violation, end_s);
+            subject.title = format!("{} at {:.3} s", violation.property, crate::Step::cut_time(focus_s));
+            subject.focus_s = Some(focus_s);
+            subject.word = "violation";
+            subject.partition = partition_in(&violation.detail, data);
+            subject.chain = &violation.chain;
+        } else if let Some(fault) = faults.next() {
+            subject.title = format!("{} at {:.3} s", fault.title(), fault.began_s);
+            subject.focus_s = Some(fault.began_s);
+            subject.word = "fault";
+        }
+        all.push(subject);
     }
     all
 }
@@ -146,41 +142,17 @@ pub(super) fn partition_in(detail: &str, data: &Data) -> Option<String> {
     named_partition(detail, data).or(data.replicas.partitions.first()).cloned()
 }
 
+/// The first partition of the run that a sentence names.
 pub(super) fn named_partition<'d>(detail: &str, data: &'d Data) -> Option<&'d String> {
-    let named = |partition: &&String| {
-        detail
-            .match_indices(partition.as_str())
-            .any(|(at, name)| !detail[at + name.len()..].starts_with(|next: char| next.is_ascii_digit()))
-    };
-    data.replicas.partitions.iter().find(named)
-}
-
-/// Reads the trace once and keeps the events in each subject's range of time.
-fn cut_out(data: &Data, subjects: &[Subject<'_>], trace: &[u8]) -> Result<Vec<Trace>, TraceError> {
-    let mut reader = TraceReader::new(trace)?;
-    let labels = std::mem::take(&mut reader.labels);
-    let mut cuts: Vec<Trace> = subjects.iter().map(|_| Trace { labels: labels.clone(), events: Vec::new() }).collect();
-    for event in reader {
-        let event = event?;
-        let time_s = seconds(data, &event);
-        for (subject, cut) in subjects.iter().zip(&mut cuts) {
-            if subject.from_s <= time_s && time_s <= subject.to_s {
-                cut.events.push(event);
-                if cut.events.len() > 2 * MOST_EVENTS {
-                    cut.events.drain(..MOST_EVENTS);
-                }
-            }
-        }
-    }
-    for cut in &mut cuts {
-        let surplus = cut.events.len().saturating_sub(MOST_EVENTS);
-        cut.events.drain(..surplus);
-    }
-    Ok(cuts)
+    let is_of_name = |c: char| c.is_alphanumeric() || "._-/".contains(c);
+    // A name ends with its number, which punctuation may follow.
+    let words = detail.split(|c| !is_of_name(c)).map(|word| word.trim_end_matches(|c: char| !c.is_ascii_digit()));
+    let named = words.filter_map(|word| data.replicas.of_partition(word).first()).map(|replica| &replica.partition);
+    named.min_by_key(|name| (is_internal(name), partition_order(name)))
 }
 
 fn seconds(data: &Data, event: &TraceEvent) -> f64 {
-    (event.at.0 as f64 - data.run.zero_ns as f64) / 1e9
+    excerpts::seconds(event, data.run.zero_ns)
 }
 
 fn micros(time_s: f64) -> i64 {
@@ -341,12 +313,11 @@ impl Maker<'_> {
     /// The leader epochs of the partition at stake, on each broker.
     fn epochs(&self) -> Vec<(u32, i64, i64, i32, bool)> {
         let Some(partition) = &self.subject.partition else { return Vec::new() };
-        let of = |broker: u32| {
-            self.data.replicas.epochs.iter().filter(move |e| &e.partition == partition && e.broker == broker)
-        };
+        let of_partition =
+            Vec::from_iter(self.data.replicas.epochs.iter().filter(|change| change.partition == *partition));
         let mut all = Vec::new();
         for broker in self.data.brokers() {
-            let changes: Vec<_> = of(broker.id).collect();
+            let changes = Vec::from_iter(of_partition.iter().filter(|change| change.broker == broker.id));
             for (n, change) in changes.iter().enumerate() {
                 let to_s = changes.get(n + 1).map_or(self.data.run.end_s, |next| next.time_s);
                 if change.time_s <= self.subject.to_s

@@ -86,6 +86,10 @@ pub(crate) struct ReplayArgs {
     /// may be given several times. For Kafka with --deterministic, its log lines are among them
     #[arg(long = "log", value_name = "BROKER", value_parser = parse_log, help_heading = "Output")]
     pub(crate) logs: Vec<LoggedBroker>,
+    /// Write the trace, history, observations, operations and series even of a long run, whose folder otherwise has only
+    /// its figures
+    #[arg(long, help_heading = "Output")]
+    pub(crate) all_files: bool,
     /// With --deterministic, print the stacks of all brokers, apps and client libraries at the time of --until
     #[arg(long, requires = "until", help_heading = "Output")]
     pub(crate) stacks: bool,

@@ -14,7 +14,7 @@ use tribunal_language::{
     Topic, Workload, files,
 };
 use tribunal_reports::RunFolder;
-use tribunal_reports::operations::{Operations, Outcome};
+use tribunal_reports::operations::{Operation, Outcome, Sends};
 use tribunal_world::KernelWorld;
 use tribunal_world::run::{How, World, counts, run_caught};
 
@@ -143,7 +143,7 @@ fn with_probes(mut plan: Plan) -> Plan {
     plan
 }
 
-fn operations(world: &dyn World, plan: &Plan) -> Result<Operations, Failure> {
+fn operations(world: &dyn World, plan: &Plan) -> Result<Sends, Failure> {
     let scratch = tempfile::tempdir()?;
     let folder = RunFolder::create(scratch.path())?;
     let trial = run_caught(world, plan, &How { folder: Some(&folder), ..How::default() })?;
@@ -152,17 +152,17 @@ fn operations(world: &dyn World, plan: &Plan) -> Result<Operations, Failure> {
     {
         return Err(format!("the measuring run is not healthy: {}: {}", broken.property, broken.detail).into());
     }
-    Ok(Operations::read(&scratch.path().join("operations.csv"), &folder.read_run()?)?)
+    Ok(Sends::read(&scratch.path().join("operations.csv"), &folder.read_run()?)?)
 }
 
 /// The p50, p75 and p99 of the sends of a probe, or of the load, in milliseconds.
-fn percentiles(operations: &Operations, probe: Option<u8>) -> Result<[f64; 3], Failure> {
+fn percentiles(operations: &Sends, probe: Option<u8>) -> Result<[f64; 3], Failure> {
     let is_meant =
-        |name: &String| name.strip_prefix(PROBE).and_then(|rest| rest.strip_suffix("/0")?.parse().ok()) == probe;
-    let sends = operations.of_kind("send").filter(|send| {
-        send.outcome == Outcome::Ok && operations.partitions.get(usize::from(send.partition)).is_some_and(is_meant)
-    });
-    let mut all: Vec<f64> = sends.map(|send| send.latency_ms()).collect();
+        |name: &str| name.strip_prefix(PROBE).and_then(|rest| rest.strip_suffix("/0")?.parse().ok()) == probe;
+    let partitions = &operations.labels.partitions;
+    let is_of_probe = |send: &&Operation| send.partition.is_some_and(|number| is_meant(partitions.name(number)));
+    let sends = operations.all.iter().filter(|send| send.outcome == Outcome::Ok).filter(is_of_probe);
+    let mut all: Vec<f64> = sends.map(|send| send.took_s() * 1e3).collect();
     all.stable_sort_by(f64::total_cmp);
     if all.len() < 20 {
         return Err("too few records were acknowledged: the scenario needs a producer with at least 20 in 10 s".into());

@@ -114,9 +114,10 @@ fn folder_of_plan(nth: usize) -> PathBuf {
     Path::new(DEFAULT_OUT).join("diff").join(["a", "b"][nth])
 }
 
-/// The trace in a run's folder, or the trace of a plan's run.
+/// The trace in a run's folder. A plan, or a long run whose folder has no trace, is run for it.
 fn trace(what: &Path, nth: usize, world: &dyn World) -> Result<Trace, Unread> {
-    if what.is_dir() {
+    let is_brief = RunFolder::open(what).is_ok_and(|folder| folder.is_brief());
+    if what.is_dir() && !is_brief {
         return read(&what.join("trace.bin"));
     }
     let (request, bugs) = select::replay(what, None).map_err(Unread::Wrong)?;

@@ -1,5 +1,6 @@
 //! The command line, with a file for each command of more than a few lines.
 
+mod all_files;
 mod args;
 mod baseline;
 mod bench;

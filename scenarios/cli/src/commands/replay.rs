@@ -253,6 +253,7 @@ fn options_of(args: &ReplayArgs, recorded: Vec<Bug>) -> RunOptions {
         check_refinement: args.how.check_refinement,
         fail_fast: true,
         report: !args.how.no_report,
+        all_files: args.all_files,
         until: None,
     }
 }

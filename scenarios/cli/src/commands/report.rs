@@ -6,9 +6,10 @@ use serde::Serialize;
 use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file, write_hunt_page, write_report};
 
+use super::all_files::{self, Unrepeated};
 use super::args::{ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
 use super::output::print_line;
-use super::wrong::say_error;
+use super::wrong::{complain, say_error};
 use super::{Exit, comparison, json, recording};
 
 /// A written file, as JSON.
@@ -69,6 +70,12 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         Ok(run) => run,
         Err(exit) => return exit,
     };
+    if let Some(format) = format
+        && let Ok(folder) = RunFolder::open(&run)
+        && folder.lacks_files_of(format)
+    {
+        return export_by_repeating(&folder, format, args);
+    }
     let written = RunFolder::open(&run).and_then(|folder| match format {
         Some(format) => tribunal_reports::export(&folder, format, args.out.as_deref()),
         None => {
@@ -81,6 +88,26 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         }
     });
     told(written, args.output)
+}
+
+/// Exports a long run from the files that a repeat writes into a temporary folder inside its own.
+fn export_by_repeating(brief: &RunFolder, format: Format, args: &ExportArgs) -> Exit {
+    let out = args.out.clone().unwrap_or_else(|| brief.path().join(format.file()));
+    let export = || -> Result<PathBuf, Unrepeated> {
+        // A folder of this form that a killed command has left is removed by the next run.
+        let scratch = tempfile::Builder::new().prefix(".").suffix(".part").tempdir_in(brief.path());
+        let scratch = scratch.map_err(|source| ReportError::Io { path: brief.path().to_owned(), source })?;
+        let whole = all_files::repeat(brief, scratch.path())?;
+        Ok(tribunal_reports::export(&whole, format, Some(&out))?)
+    };
+    match export() {
+        Ok(path) => told(Ok(path), args.output),
+        Err(Unrepeated::Wrong(wrong)) => complain(&wrong, args.output),
+        Err(Unrepeated::Failed(error)) => {
+            say_error(error, args.output);
+            Exit::BadFile
+        }
+    }
 }
 
 fn told(written: Result<PathBuf, ReportError>, output: OutputArgs) -> Exit {

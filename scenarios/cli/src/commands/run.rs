@@ -105,6 +105,7 @@ impl RunArgs {
             check_refinement: self.how.check_refinement,
             fail_fast: !(self.no_fail_fast || ci),
             report: !self.how.no_report,
+            all_files: false,
             until: None,
         }
     }

@@ -11,9 +11,8 @@ use tribunal_language::files::{self, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::plan::is_plan;
 use tribunal_language::{Diagnostics, Plan, Scenario, Seeds, Source, parse_seed};
-use tribunal_reports::{ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder, TraceFile};
 use tribunal_service::scenario::LiveScenario;
-use tribunal_sim::trace::Trace;
 use tribunal_world::Script;
 use tribunal_world::run::{RunRequest, Subject};
 
@@ -266,12 +265,11 @@ pub(super) fn without(request: RunRequest, faults: &[NonZeroUsize]) -> Result<Ru
 /// could not be compared.
 fn check_trace(path: &Path, hash: u64) -> Result<(), Wrong> {
     let corrupt = |why: String| Wrong::Record(ReportError::Corrupt { path: path.to_owned(), why });
-    let bytes = match tribunal_reports::stored::read(path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(corrupt(error.to_string())),
-    };
-    match Trace::verify(&bytes).map_err(|error| corrupt(error.to_string()))? {
+    if !tribunal_reports::stored::exists(path) {
+        return Ok(());
+    }
+    let found = TraceFile::open(path).and_then(|file| file.read(|_| Ok(()))).flatten();
+    match found.map_err(Wrong::Record)? {
         found if found == hash => Ok(()),
         found => Err(corrupt(format!("a trace of another run: its hash is {found:016x}, the verdict's {hash:016x}"))),
     }

@@ -42,6 +42,7 @@ fn run_once(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
         check_refinement: false,
         fail_fast: true,
         report: !args.no_report,
+        all_files: true,
         until: None,
     };
     // No file has the command and the flags, so a replay needs the run's folder.

@@ -111,6 +111,27 @@ fn a_long_run_has_whole_files_and_an_explanation() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
+fn a_brief_folder_has_the_figures_of_all_files() {
+    let producer = "[[workload]]\nkind='producer'\ntopic='t'\nrate='2000/s'\nfor='15s'\nkeys=1000\npartitioner='key'\n";
+    let crash = "[[fault]]\nat='6s'\ncrash={broker='broker 1'}\nrestart_after='2s'\n";
+    let (_, brief) = run("brief", &format!("{TOPIC}partitions=200\n{producer}{GROUP}{crash}"), 0);
+    assert!(!brief.join("trace.bin").exists() && !brief.join("operations.csv").exists());
+    let root = brief.ancestors().nth(3).unwrap();
+    for command in [&["report"][..], &["replay", "--all-files", "--out", "whole"], &["export", "--as", "shiviz"]] {
+        let output = tribunal(root, command);
+        assert!(output.status.success(), "{}{}", out(&output), err(&output));
+    }
+    let whole = root.join("whole/latest");
+    assert!(whole.join("operations.csv").exists() && brief.join("shiviz.log").exists());
+    // The two folders may have bins of different lengths, which these tables do not depend on.
+    for table in ["elections", "faults", "isr", "owners", "rebalances", "recovery", "truncations", "unavailable"] {
+        let read = |folder: &PathBuf| fs::read_to_string(folder.join(format!("csv/{table}.csv"))).unwrap();
+        assert_eq!(read(&brief), read(&whole), "{table}");
+    }
+}
+
+#[test]
 fn a_consumer_without_a_group_is_accounted_for() {
     let scenario = format!("{TOPIC}{PRODUCER}[[workload]]\nkind='consumer'\ntopic='t'\nfrom='latest'\nstart='4.95s'\n");
     let (text, folder) = run("reader", &scenario, 0);

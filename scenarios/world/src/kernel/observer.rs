@@ -166,6 +166,7 @@ impl Observer {
             records: Records {
                 series: how.folder.map(|_| Series::default()),
                 record: record.then(Vec::new),
+                of_groups: None,
                 events: None,
                 landmarks: how.wants_landmarks().then(Landmarks::new),
                 identities: Identities::default(),

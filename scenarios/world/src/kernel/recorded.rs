@@ -9,24 +9,50 @@ use super::SimKernel;
 use crate::kernel::observer::Observer;
 use crate::node::packet::Packet;
 use crate::node::{Node, NodeInput};
+use crate::recording::brief::Progress;
 use crate::recording::explain::{Observations, listing};
-use crate::recording::series::Series;
+use crate::recording::group_records::is_of_group;
+use crate::recording::part::Part;
 use crate::recording::spool::Contents;
 
-/// What the kernel has recorded since [`forget`].
+/// What the kernel has recorded, for a run of which no part has left memory.
 pub(crate) fn contents(kernel: &SimKernel) -> Contents<'_> {
     let observer = kernel.observer();
+    let series = observer.records.series.as_ref();
     Contents {
         trace: kernel.trace(),
-        trace_hash: kernel.trace_hash(),
         observed: observer.records.record.as_deref().unwrap_or_default(),
         inferred: &[],
-        series: observer.records.series.as_ref(),
-        history: &observer.checks.history,
-        ends: &observer.clients.ends,
-        waits: None,
+        changes: series.map_or(&[], |series| &series.changes),
+        replicas: series.map_or(&[], |series| &series.replicas),
+        history_length: observer.checks.history.operations(),
         may_compress: true,
     }
+}
+
+/// The number of events and changes of replicas that wait in memory.
+pub(crate) fn length(kernel: &SimKernel) -> usize {
+    let events = kernel.trace().map_or(0, |trace| trace.events.len());
+    events + kernel.observer().records.series.as_ref().map_or(0, |series| series.changes.len())
+}
+
+/// Takes what the kernel has recorded since the part before. `zero` is the start of the workload.
+pub(crate) fn take_part(kernel: &mut SimKernel, progress: Progress, names: Names, zero: Time) -> Part {
+    let trace = kernel.take_trace().unwrap_or_default();
+    let Observer { records, checks, .. } = kernel.observer_mut();
+    let observed = records.record.as_mut().or(records.of_groups.as_mut()).map(std::mem::take).unwrap_or_default();
+    let series = records.series.as_mut().map(|series| (series.take_changes(), series.replicas.clone()));
+    let (changes, replicas) = series.unwrap_or_default();
+    let history_length = checks.history.operations();
+    Part { trace, observed, changes, replicas, history_length, progress, names, zero }
+}
+
+/// Records only what a brief folder needs from now on: the outline of the trace, and the observations of groups.
+pub(crate) fn keep_outline(kernel: &mut SimKernel) {
+    kernel.keep_outline_of_trace();
+    let records = &mut kernel.observer_mut().records;
+    let observed = records.record.take().unwrap_or_default();
+    records.of_groups = Some(observed.into_iter().filter(|(.., obs)| is_of_group(obs)).collect());
 }
 
 /// Drops what has been recorded.
@@ -34,7 +60,6 @@ pub(crate) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
     let observer = kernel.observer_mut();
     observer.records.record.iter_mut().for_each(|record| *record = Vec::new());
-    observer.records.series.iter_mut().for_each(Series::clear);
 }
 
 /// The trace and the observations of a run, for explaining its violations. `zero` is the start of its workload.

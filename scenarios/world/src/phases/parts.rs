@@ -7,10 +7,11 @@ use tribunal_common::{Bug, Obs};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_oracles::Images;
 use tribunal_protocol::Str;
-use tribunal_reports::{ReportError, RunFolder};
+use tribunal_reports::RunFolder;
 
 use crate::node::app::{AppSpec, Extras};
-use crate::recording::spool::Spool;
+use crate::recording::background::Writer;
+use crate::recording::operations::Pairing;
 
 /// What a Rust test has added to the run.
 #[derive(Default)]
@@ -59,8 +60,10 @@ pub(crate) struct Looks {
 #[derive(Default)]
 pub(crate) struct Output {
     pub(super) folder: Option<RunFolder>,
-    /// The files that a long run has begun to write.
-    pub(super) spool: Option<Result<Spool, ReportError>>,
+    /// What takes the parts of a long run with a folder. `None` until the run has turned out to be long.
+    pub(super) writer: Option<Writer>,
+    /// The operations of the workload, which a long run with a brief folder adds up as it goes. `None` for any other run.
+    pub(super) operations: Option<Pairing>,
     /// Whether a part of the record has left memory.
     pub(super) has_spilled: bool,
     /// How the run can be repeated for its trace. `None` if it cannot.

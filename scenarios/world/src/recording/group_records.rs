@@ -17,17 +17,16 @@ pub(crate) struct GroupLog {
 }
 
 impl GroupLog {
-    /// Adds the next part of a run. The trace tells when members stopped.
-    pub(crate) fn add<'o>(
+    /// The records of the next part of a run, in the order of time. The trace tells when members stopped.
+    pub(crate) fn records<'o>(
         &mut self,
-        folder: &RunFolder,
         observed: impl Iterator<Item = &'o (Time, NodeId, Obs)>,
         trace: Option<&Trace>,
         names: &Names,
         zero: Time,
-    ) -> Result<(), ReportError> {
+    ) -> Vec<GroupRecord> {
         let mut records = Vec::new();
-        for (at, node, obs) in observed {
+        for (at, node, obs) in observed.filter(|(.., obs)| is_of_group(obs)) {
             let record = record(seconds(*at, zero), String::new(), obs);
             records.extend(record.map(|record| (*at, GroupRecord { node: names.of_node(*node), ..record })));
             if let Obs::Client(ClientObs::PartitionsAssigned { group, .. }) = obs {
@@ -44,15 +43,32 @@ impl GroupLog {
             }));
         }
         records.stable_sort_by_key(|(at, _)| *at);
+        records.into_iter().map(|(_, record)| record).collect()
+    }
+
+    /// Adds records to the file, which begins with the first of them.
+    pub(crate) fn write(&mut self, folder: &RunFolder, records: &[GroupRecord]) -> Result<(), ReportError> {
         if self.lines.is_none() && !records.is_empty() {
             self.lines = Some(folder.groups()?);
         }
-        self.lines.iter_mut().try_for_each(|lines| records.iter().try_for_each(|(_, record)| lines.push(record)))
+        self.lines.iter_mut().try_for_each(|lines| records.iter().try_for_each(|record| lines.push(record)))
     }
 
     pub(crate) fn finish(self) -> Result<(), ReportError> {
         self.lines.map_or(Ok(()), JsonLines::finish)
     }
+}
+
+/// Whether an observation has a line in `groups.jsonl`.
+#[inline]
+pub(crate) fn is_of_group(obs: &Obs) -> bool {
+    use ClientObs::{PartitionsAssigned, PartitionsLost, PartitionsRevoked};
+    matches!(
+        obs,
+        Obs::GenerationStarted { .. }
+            | Obs::OffsetCommitted { .. }
+            | Obs::Client(PartitionsAssigned { .. } | PartitionsLost { .. } | PartitionsRevoked { .. })
+    )
 }
 
 fn is_stop(event: &TraceEvent) -> bool {

@@ -10,7 +10,7 @@ use tribunal_sim::trace::Trace;
 
 use crate::recording::explain::{Case, Observations};
 use crate::recording::series::Series;
-use crate::recording::spool::{Contents, Spool};
+use crate::recording::spool::{Contents, Ending, Spool};
 use crate::run;
 
 /// Collects observations, and writes them into the folder of a run.
@@ -76,16 +76,16 @@ impl ObservationLog {
         let RunDetails { history, trace, names, zero, violations, seen_at } = run;
         let contents = Contents {
             trace,
-            trace_hash: trace.map_or(0, Trace::hash),
             observed: &self.observed,
             inferred: &self.inferred,
-            series: Some(&self.series),
-            history,
-            ends: &SortedMap::new(),
-            waits: None,
+            changes: &self.series.changes,
+            replicas: &self.series.replicas,
+            history_length: history.operations(),
             may_compress: false,
         };
-        Spool::new(folder)?.add(contents, names, zero)?.finish(contents, names, zero)?;
+        let trace_hash = trace.map_or(0, Trace::hash);
+        let ending = Ending { trace, trace_hash, history, ends: &SortedMap::new(), waits: None };
+        Spool::new(folder)?.add(contents, names, zero)?.finish(ending, names, zero)?;
         self.series.write_changes(folder, Vec::new(), names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();

@@ -1,4 +1,4 @@
-//! Writes the history, the operations and the faults of a run into its folder.
+//! Writes the history and the faults of a run into its folder.
 
 use serde::Serialize;
 use tribunal_common::{TopicIdPartition, TransactionOutcome};
@@ -8,7 +8,7 @@ use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
 use tribunal_model::{Excerpt, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
-use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder};
+use tribunal_reports::{FaultRecord, ReportError, RunFolder};
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
 #[derive(Debug, Default, Serialize)]
@@ -79,10 +79,15 @@ pub(crate) fn write_faults(
     lines.finish()
 }
 
-pub(super) fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
-    let called = names.of_partition(id);
-    let topic = called.rsplit_once('/').map_or(called.as_str(), |(topic, _)| topic).to_owned();
-    (topic, id.partition as u32)
+/// Replaces `topic` by the name of a partition's topic, as in [`Names::of_partition`].
+pub(super) fn set_topic(topic: &mut String, names: &Names, id: TopicIdPartition) {
+    match names.of_topic(id) {
+        Some(name) => name.clone_into(topic),
+        None => {
+            *topic = names.of_partition(id);
+            topic.truncate(topic.rfind('/').unwrap_or(topic.len()));
+        }
+    }
 }
 
 pub(crate) fn write_history(
@@ -191,117 +196,6 @@ fn deleted_before(topics: &mut SortedMap<String, Vec<Uuid>>, names: &Names, id: 
         known.len() - 1
     });
     (before > 0).then_some(before)
-}
-
-/// Writes a row for each send and each wait that counts like one, from its due time to its outcome, and a row for each run of
-/// consecutive records that a poll returned.
-pub(crate) fn write_operations(
-    folder: &RunFolder,
-    (history, waits): (&Excerpt<'_>, &WaitLog),
-    ends: &SortedMap<NodeId, Time>,
-    names: &Names,
-    zero: Time,
-) -> Result<(), ReportError> {
-    let mut table = folder.operations()?;
-    // The due time and the partition of each send without an outcome, and when its client stopped waiting for one.
-    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition, Option<Time>)> = SortedMap::new();
-    let mut unanswered = Vec::new();
-    let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
-        let (topic, partition) = topic_and_partition(names, id);
-        // Records that the client rejected have no partition.
-        let partition = (id.partition >= 0).then_some(partition);
-        OperationRow {
-            client: names.of_node(node),
-            operation: operation.to_owned(),
-            invoked_s: seconds(from, zero),
-            completed_s: None,
-            latency_ms: None,
-            outcome: "info".to_owned(),
-            topic,
-            partition,
-            offset: None,
-            records: 1,
-            error: String::new(),
-        }
-    };
-    let completed = |mut row: OperationRow, from: Time, at: Time, outcome: &str| {
-        row.completed_s = Some(seconds(at, zero));
-        row.latency_ms = Some(at.since(from).as_secs_f64() * 1e3);
-        row.outcome = outcome.to_owned();
-        row
-    };
-    let mut outcomes: SortedMap<(NodeId, Time), TransactionOutcome> = SortedMap::new();
-    let mut poll: Option<(OperationRow, (NodeId, Time, TopicIdPartition))> = None;
-    for Op { at, node, kind } in history.ops() {
-        if let OpKind::Polled { partition, offset, .. } = *kind {
-            let key = (*node, *at, history.partition(partition));
-            match &mut poll {
-                Some((row, of)) if *of == key && row.offset == Some(offset - row.records as i64) => row.records += 1,
-                open => {
-                    let mut next = completed(row(*node, "poll", *at, key.2), *at, *at, "ok");
-                    next.offset = Some(offset);
-                    if let Some((done, _)) = open.replace((next, key)) {
-                        table.push(&done)?;
-                    }
-                }
-            }
-            continue;
-        }
-        match *kind {
-            OpKind::Send { id, partition, .. } => {
-                let (key, partition) = ((*node, id, *at), history.partition(partition));
-                let from = waits.due.get(&key).copied().unwrap_or(*at);
-                let earlier = sends.insert((*node, id), (from, partition, waits.abandoned.get(&key).copied()));
-                unanswered.extend(earlier.map(|send| (*node, send)));
-            }
-            OpKind::TransactionEnded { outcome, .. } => _ = outcomes.insert((*node, *at), outcome),
-            OpKind::Acknowledged { id, offset, .. } => {
-                if let Some((from, partition, _)) = sends.remove(&(*node, id)) {
-                    let mut row = completed(row(*node, "send", from, partition), from, *at, "ok");
-                    row.offset = (offset >= 0).then_some(offset);
-                    table.push(&row)?;
-                }
-            }
-            OpKind::Failed { id, error, definite } => {
-                if let Some((from, partition, abandoned)) = sends.remove(&(*node, id)) {
-                    let outcome = if definite { "fail" } else { "info" };
-                    let mut row =
-                        completed(row(*node, "send", from, partition), from, abandoned.unwrap_or(*at), outcome);
-                    row.error = error_name(error).to_owned();
-                    table.push(&row)?;
-                }
-            }
-            OpKind::Assigned { partition, offset } => {
-                poll.take().iter().try_for_each(|(earlier, _)| table.push(earlier))?;
-                let mut row = completed(row(*node, "assign", *at, history.partition(partition)), *at, *at, "ok");
-                row.offset = Some(offset);
-                table.push(&row)?;
-            }
-            _ => {}
-        }
-    }
-    if let Some((row, _)) = poll {
-        table.push(&row)?;
-    }
-    for &OtherWait { node, is_commit, partition, since, until, .. } in &waits.others {
-        let (operation, outcome) = match outcomes.range((node, since)..=(node, until)).next_back() {
-            _ if !is_commit => ("unsent", "fail"),
-            Some((_, TransactionOutcome::Committed)) => ("slow-commit", "ok"),
-            Some((_, TransactionOutcome::Aborted)) => ("slow-commit", "fail"),
-            None => ("slow-commit", "info"),
-        };
-        table.push(&completed(row(node, operation, since, partition), since, until, outcome))?;
-    }
-    // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
-    unanswered.extend(sends.into_iter().map(|((node, _), send)| (node, send)));
-    for (node, (from, partition, abandoned)) in unanswered {
-        let open = row(node, "send", from, partition);
-        table.push(&match abandoned.as_ref().or(ends.get(&node)) {
-            Some(end) => completed(open, from, *end, "info"),
-            None => open,
-        })?;
-    }
-    table.finish()
 }
 
 pub(crate) fn objective(measured: &tribunal_model::Measured, zero: Time) -> tribunal_reports::ObjectiveRecord {

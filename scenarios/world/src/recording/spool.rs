@@ -12,8 +12,8 @@ use tribunal_sim::trace::{Trace, TraceWriter};
 
 use crate::recording::explain::Observations;
 use crate::recording::group_records::GroupLog;
-use crate::recording::records;
-use crate::recording::series::Series;
+use crate::recording::series::{self, ReplicaChange, ReplicaId};
+use crate::recording::{operations, records};
 
 /// A run with more events or observations writes them out as it goes. Its violations are explained by a second run.
 pub(crate) const LONG_RUN: u64 = 200_000;
@@ -28,20 +28,32 @@ const HISTORY_LINE: u64 = 200;
 #[derive(Clone, Copy)]
 pub(crate) struct Contents<'a> {
     pub(crate) trace: Option<&'a Trace>,
-    pub(crate) trace_hash: u64,
     pub(crate) observed: &'a [(Time, NodeId, Obs)],
     /// What members of groups would have reported. The trace has no event for it.
     pub(crate) inferred: &'a [(Time, NodeId, Obs)],
-    pub(crate) series: Option<&'a Series>,
+    pub(crate) changes: &'a [ReplicaChange],
+    /// The replicas so far, by their numbers.
+    pub(crate) replicas: &'a [ReplicaId],
+    /// The number of entries of the history so far.
+    pub(crate) history_length: u64,
+    /// Whether large files may be compressed, which the verdict must then say.
+    pub(crate) may_compress: bool,
+}
+
+/// What is written only at the end of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct Ending<'a> {
+    /// The trace, for its labels. `None` if the run has none.
+    pub(crate) trace: Option<&'a Trace>,
+    pub(crate) trace_hash: u64,
     pub(crate) history: &'a History,
     /// When the clients have ended that did so before the run.
     pub(crate) ends: &'a SortedMap<NodeId, Time>,
     /// The waits that the history does not show. `None` if the run has not measured them.
     pub(crate) waits: Option<&'a WaitLog>,
-    /// Whether large files may be compressed, which the verdict must then say.
-    pub(crate) may_compress: bool,
 }
 
+/// The large files of a run while they are written.
 pub(crate) struct Spool {
     folder: RunFolder,
     observations: JsonLines,
@@ -49,7 +61,7 @@ pub(crate) struct Spool {
     groups: GroupLog,
     trace: TraceWriter,
     /// The events of `trace.bin`, whose header is known only at the end.
-    pub(crate) events: Sink,
+    events: Sink,
     pub(crate) is_compressed: bool,
 }
 
@@ -72,8 +84,10 @@ impl Spool {
         Observations::of(contents.trace, contents.observed, names, zero)
             .records()
             .try_for_each(|record| self.observations.push(&record))?;
-        contents.series.iter().try_for_each(|series| series.write(&mut self.series, names, zero))?;
-        self.groups.add(folder, contents.observed.iter().chain(contents.inferred), contents.trace, names, zero)?;
+        series::write_rows(&mut self.series, contents.changes, contents.replicas, names, zero)?;
+        let of_groups =
+            self.groups.records(contents.observed.iter().chain(contents.inferred), contents.trace, names, zero);
+        self.groups.write(folder, &of_groups)?;
         let events = contents.trace.map_or(&[][..], |trace| &trace.events);
         self.events.write_all(&self.trace.events(events)).map_err(failed(folder))?;
 
@@ -81,11 +95,8 @@ impl Spool {
         sinks.extend(self.groups.lines.as_mut().map(JsonLines::sink));
         let length = sinks.iter().map(|sink| sink.length()).sum::<u64>()
             + self.series.length()
-            + contents.history.operations() * HISTORY_LINE;
-        if contents.may_compress
-            && length > MAX_PLAIN
-            && std::env::var_os("TRIBUNAL_PLAIN_FILES").is_none_or(|value| value.is_empty() || value == "0")
-        {
+            + contents.history_length * HISTORY_LINE;
+        if contents.may_compress && length > MAX_PLAIN && !wants_plain_files() {
             sinks.into_iter().try_for_each(Sink::compress).map_err(failed(folder))?;
             (self.series, self.is_compressed) = (self.series.compressed().map_err(failed(folder))?, true);
         }
@@ -93,11 +104,11 @@ impl Spool {
     }
 
     /// Completes the files after the last [`Spool::add`].
-    pub(crate) fn finish(self, contents: Contents<'_>, names: &Names, zero: Time) -> Result<(), ReportError> {
+    pub(crate) fn finish(self, ending: Ending<'_>, names: &Names, zero: Time) -> Result<(), ReportError> {
         let folder = &self.folder;
-        let header = self.trace.header(contents.trace.map_or(&[][..], |trace| &trace.labels), contents.trace_hash);
+        let header = self.trace.header(ending.trace.map_or(&[][..], |trace| &trace.labels), ending.trace_hash);
         self.events.finish_as(&folder.path().join("trace.bin"), &header).map_err(failed(folder))?;
-        if contents.trace.is_none() {
+        if ending.trace.is_none() {
             std::fs::remove_file(folder.path().join("trace.bin")).map_err(failed(folder))?;
         }
         self.observations.finish()?;
@@ -108,11 +119,16 @@ impl Spool {
             history.sink().compress().map_err(failed(folder))?;
         }
         let unmeasured = WaitLog::default();
-        let waits = contents.waits.unwrap_or(&unmeasured);
-        let operations = contents.history.unpack();
-        records::write_history(history, (&operations, waits), names, zero)?;
-        records::write_operations(folder, (&operations, waits), contents.ends, names, zero)
+        let waits = ending.waits.unwrap_or(&unmeasured);
+        let unpacked = ending.history.unpack();
+        records::write_history(history, (&unpacked, waits), names, zero)?;
+        operations::write_operations(folder, (&unpacked, waits), ending.ends, names, zero)
     }
+}
+
+/// Whether the user's scripts read the large files, so that every run must write them, uncompressed.
+pub(crate) fn wants_plain_files() -> bool {
+    std::env::var_os("TRIBUNAL_PLAIN_FILES").is_some_and(|value| !value.is_empty() && value != "0")
 }
 
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {

@@ -66,6 +66,8 @@ pub struct RunOptions {
     pub fail_fast: bool,
     /// Whether runs with a folder get a report.
     pub report: bool,
+    /// Whether a long run also writes its trace, history, observations, operations and series.
+    pub all_files: bool,
     /// The early end of every run, counted from the workload's zero.
     pub until: Option<Span>,
 }
@@ -81,6 +83,7 @@ impl RunOptions {
             check_refinement: false,
             fail_fast: false,
             report: false,
+            all_files: false,
             until: None,
         }
     }

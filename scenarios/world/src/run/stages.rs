@@ -320,7 +320,8 @@ impl<'r> Runner<'r> {
     }
 
     fn create_folder(&self, index: usize, plan: &Plan) -> Result<RunFolder, ReportError> {
-        self.folders.create(&self.options.out, &self.requests[index].subject, plan)
+        let folder = self.folders.create(&self.options.out, &self.requests[index].subject, plan)?;
+        Ok(if self.options.all_files { folder } else { folder.brief_if_long() })
     }
 }
 

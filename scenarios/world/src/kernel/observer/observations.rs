@@ -77,6 +77,10 @@ impl Observer {
         self.tallies.observed += 1;
         if let Some(record) = &mut self.records.record {
             record.push((at, node, obs.clone()));
+        } else if let Some(of_groups) = &mut self.records.of_groups
+            && crate::recording::group_records::is_of_group(obs)
+        {
+            of_groups.push((at, node, obs.clone()));
         }
         let is_operation = matches!(obs, Obs::Client(ClientObs::Send { .. } | ClientObs::Polled { .. }));
         self.tallies.operations += u64::from(self.checks.has_history && is_operation);

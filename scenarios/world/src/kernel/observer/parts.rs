@@ -39,6 +39,8 @@ pub(crate) struct Records {
     pub(crate) series: Option<Series>,
     /// Every observation, if the run is recorded.
     pub(crate) record: Option<Vec<(Time, NodeId, Obs)>>,
+    /// The observations of groups, which a long run with a brief folder keeps in place of `record`.
+    pub(crate) of_groups: Option<Vec<(Time, NodeId, Obs)>>,
     /// `None` unless somebody wants the run's findings.
     pub(crate) events: Option<Events>,
     /// `None` unless somebody wants the causal chains or the signatures of violations.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tribunal_contract::NodeId;
 use tribunal_language::Topic;
+use tribunal_model::WaitLog;
 use tribunal_reports::{
     Conditions, NodeRecord, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord,
 };
@@ -13,14 +14,18 @@ use crate::build;
 use crate::ids::ADMIN;
 use crate::kernel::recorded;
 use crate::phases::Run;
-use crate::recording::spool::{Contents, Spool};
+use crate::recording::background::Writer;
+use crate::recording::part::Destination;
+use crate::recording::spool::{Ending, Spool};
 use crate::recording::{records, series};
 use crate::trial::Violation;
 
 const COMPRESSED: &str = "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them";
+const BRIEF: &str = "the folder of this long run has its figures, but no trace, history or observations; \
+    `tribunal replay RUN --all-files` writes them";
 
 impl Run<'_> {
-    /// Writes everything about the run but its answer and its verdict. Returns a note if the large files are compressed.
+    /// Writes everything about the run but its answer and its verdict. Returns a note if the large files are compressed or left out.
     pub(super) fn store(
         &mut self,
         folder: &RunFolder,
@@ -31,7 +36,7 @@ impl Run<'_> {
     }
 
     /// Writes the history, the trace, the settings, the nodes, the faults, the properties and the waits.
-    /// Returns a note if the large files are compressed.
+    /// Returns a note if the large files are compressed or left out.
     fn write_records(
         &mut self,
         folder: &RunFolder,
@@ -39,16 +44,43 @@ impl Run<'_> {
         outcomes: &[PropertyRecord],
     ) -> Result<Option<String>, ReportError> {
         let waits = judged.measurements.waits.as_ref();
-        // A long run has begun to write its large files already.
-        let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?;
-        let spool = spool.add(recorded::contents(&self.kernel), &self.names, self.zero)?;
-        let note = spool.is_compressed.then(|| COMPRESSED.to_owned());
+        let run = self.run_record(&judged.checked.promises.read_committed);
+        let note = self.write_large_files(folder, &run, waits)?.map(str::to_owned);
         folder.write_conditions(&self.stored_conditions(judged))?;
-        spool.finish(Contents { waits, ..recorded::contents(&self.kernel) }, &self.names, self.zero)?;
-        folder.write_run(&self.run_record(&judged.checked.promises.read_committed))?;
+        folder.write_run(&run)?;
         self.write_faults(folder)?;
         folder.write_properties(&self.served.results.with_outcomes(outcomes.to_vec()))?;
         self.write_waits(folder, waits, &judged.measurements.measures)?;
+        Ok(note)
+    }
+
+    /// Writes or completes the trace, the observations, the series, the history and the operations, or else the figures that
+    /// a brief folder has in their place. Returns a note unless the files are plain.
+    fn write_large_files(
+        &mut self,
+        folder: &RunFolder,
+        run: &RunRecord,
+        waits: Option<&WaitLog>,
+    ) -> Result<Option<&'static str>, ReportError> {
+        if self.output.writer.is_some() {
+            let progress = self.progress(Some(waits.unwrap_or(&WaitLog::default())));
+            self.hand_over(progress);
+        }
+        let spool = match self.output.writer.take().map(Writer::finish).transpose()? {
+            Some(Destination::Brief(brief)) => return brief.finish(run).map(|()| Some(BRIEF)),
+            Some(Destination::AllFiles(spool)) => *spool,
+            None => Spool::new(folder)?.add(recorded::contents(&self.kernel), &self.names, self.zero)?,
+        };
+        let note = spool.is_compressed.then_some(COMPRESSED);
+        let observer = self.kernel.observer();
+        let ending = Ending {
+            trace: self.kernel.trace(),
+            trace_hash: self.kernel.trace_hash(),
+            history: &observer.checks.history,
+            ends: &observer.clients.ends,
+            waits,
+        };
+        spool.finish(ending, &self.names, self.zero)?;
         Ok(note)
     }
 

@@ -1,0 +1,156 @@
+//! The sums of a workload's operations, which take one operation at a time.
+//!
+//! A long run adds its operations while it goes on, and stores the sums. For any other run they come from `operations.csv`.
+//! Each sum is kept by bin of time and for the smallest unit that has it, so every coarser figure is a sum of them.
+//!
+//! | for | open |
+//! |---|---|
+//! | a distribution of latencies | `latencies.rs` |
+//! | sends by partition, by client and topic, and between faults | `writes.rs` |
+//! | positions and deliveries of consumers | `reads.rs` |
+//! | the single operations that a page draws | `samples.rs` |
+
+mod latencies;
+mod reads;
+mod samples;
+mod writes;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::figures::bins::{Binned, Bins, Widening};
+use crate::figures::operations::{Kind, Labels, Operation, Outcome};
+use crate::files::groups::{GroupEvent, GroupRecord};
+
+pub(crate) use self::latencies::Latencies;
+pub(crate) use self::reads::{Position, Reader};
+pub use self::samples::RawPoint;
+pub use self::writes::{SendCounts, UNAVAILABLE_AFTER_S};
+
+/// How the operations of a run are added up.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Frame {
+    pub(crate) bins: Bins,
+    /// The length of the run in seconds, or the planned one while it goes on.
+    pub(crate) length_s: f64,
+    /// The number of clients of the workload.
+    pub(crate) clients: usize,
+    /// Whether latencies are rounded to three digits, so that their number is bounded.
+    pub(crate) is_rounded: bool,
+}
+
+/// The sums of a workload's operations.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Totals {
+    frame: Frame,
+    pub(crate) labels: Labels,
+    pub(crate) writes: writes::Writes,
+    pub(crate) reads: reads::Reads,
+    pub(crate) points: samples::Points,
+    pub(crate) longest: samples::Longest,
+    /// The records of each kind and outcome that has occurred.
+    pub(crate) records: Vec<Records>,
+    /// The number of failed and unknown operations, by the number of their error.
+    pub(crate) errors: BTreeMap<u32, u64>,
+}
+
+/// The records of the operations with one kind and outcome.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Records {
+    pub(crate) kind: Kind,
+    pub(crate) outcome: Outcome,
+    /// An operation counts in the bin of its end, or of its start if it has none.
+    pub(crate) counts: Binned<u64>,
+}
+
+impl Totals {
+    pub(crate) fn new(frame: Frame) -> Totals {
+        Totals {
+            frame,
+            labels: Labels::default(),
+            writes: Default::default(),
+            reads: Default::default(),
+            points: Default::default(),
+            longest: Default::default(),
+            records: Vec::new(),
+            errors: BTreeMap::new(),
+        }
+    }
+
+    /// Takes an event of a group. It must come before the operations that follow it in time.
+    pub(crate) fn add_group_record(&mut self, record: &GroupRecord) {
+        let group = self.labels.groups.number(&record.group);
+        match record.event {
+            GroupEvent::Assigned => {
+                let member = self.labels.clients.number(&record.node);
+                let partitions = record.partitions.iter().map(|name| self.labels.partitions.number(name));
+                self.reads.assign(record.time_s, group, member, partitions);
+            }
+            GroupEvent::Committed => {
+                let Some(offset) = record.offset else { return };
+                for name in &record.partitions {
+                    let partition = self.labels.partitions.number(name);
+                    self.add_commit(record.time_s, group, partition, offset);
+                }
+            }
+            GroupEvent::Lost | GroupEvent::Revoked | GroupEvent::Started | GroupEvent::Stopped => {}
+        }
+    }
+
+    /// Takes the offset that a group has committed for a partition.
+    pub(crate) fn add_commit(&mut self, time_s: f64, group: u32, partition: u32, offset: i64) {
+        self.reads.commit(self.frame.bins.of_time(time_s), group, partition, offset);
+    }
+
+    /// Takes the next operation of the workload, in the order of their ends.
+    pub(crate) fn add(&mut self, op: &Operation) {
+        let frame = &self.frame;
+        match op.kind {
+            Kind::Assign => return self.reads.add_assignment(op, frame),
+            Kind::Poll => self.reads.add_poll(op, frame, &mut self.points),
+            Kind::Send | Kind::SlowCommit | Kind::Unsent => {
+                self.writes.add(op, frame);
+                self.points.add(RawPoint::of_write(op), frame);
+                if op.kind == Kind::Send && op.outcome == Outcome::Ok {
+                    self.reads.add_acknowledged(op, frame, &mut self.points);
+                }
+            }
+        }
+        self.longest.add(op, frame);
+        self.count(op);
+    }
+
+    /// Counts the records of an operation, and its error.
+    fn count(&mut self, op: &Operation) {
+        let known = self.records.iter().position(|one| one.kind == op.kind && one.outcome == op.outcome);
+        let index = known.unwrap_or_else(|| {
+            self.records.push(Records { kind: op.kind, outcome: op.outcome, counts: Binned::default() });
+            self.records.len() - 1
+        });
+        let time_s = if op.is_answered { op.ended_s } else { op.invoked_s };
+        *self.records[index].counts.entry(self.frame.bins.of_time(time_s)) += u64::from(op.records);
+        if let Some(error) = op.error {
+            *self.errors.entry(error).or_default() += 1;
+        }
+    }
+
+    /// Moves all sums into wider bins.
+    pub(crate) fn widen(&mut self, widening: Widening) {
+        self.frame.bins = widening.to;
+        self.writes.widen(widening);
+        self.reads.widen(widening);
+        for records in &mut self.records {
+            records.counts.widen(widening, |sum, more| *sum += more);
+        }
+    }
+}
+
+/// The item with an index. The list grows with default items until it has it.
+pub(crate) fn grown<T: Default>(list: &mut Vec<T>, index: u32) -> &mut T {
+    let index = index as usize;
+    if list.len() <= index {
+        list.resize_with(index + 1, T::default);
+    }
+    &mut list[index]
+}

@@ -1,0 +1,218 @@
+//! The sums of sends, and of the waits that the key figures count like a send.
+
+use std::collections::VecDeque;
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::IndexedMap;
+
+use super::{Frame, Latencies, grown};
+use crate::figures::bins::{Binned, Widening};
+use crate::figures::operations::{Kind, Operation, Outcome};
+
+/// A partition is unavailable if it acknowledges nothing for this long, in seconds, while a record waits for it.
+pub const UNAVAILABLE_AFTER_S: f64 = 0.5;
+
+/// The sums of all writes. Each counts in the bin in which it was due.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Writes {
+    /// By the number of the partition.
+    pub(crate) partitions: Vec<PartitionWrites>,
+    pub(crate) streams: Vec<Stream>,
+    /// The sends between the beginnings and ends of faults, in the order of time.
+    periods: Vec<Period>,
+    /// The index of each stream, by the numbers of its client and its topic.
+    #[serde(skip)]
+    stream_indexes: IndexedMap<(u32, u32), usize>,
+    /// The times at which faults have begun or ended, ascending.
+    #[serde(skip)]
+    fault_times_s: Vec<f64>,
+}
+
+/// The writes to one partition.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct PartitionWrites {
+    pub(crate) counts: Binned<SendCounts>,
+    /// The time of the first acknowledgement after each start of a leader, ascending.
+    pub(crate) first_acknowledgements_s: Vec<f64>,
+    /// The starts of leaders that no acknowledgement has followed yet, ascending.
+    #[serde(skip)]
+    leader_starts_s: VecDeque<f64>,
+}
+
+/// The writes of one client to one topic.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Stream {
+    pub(crate) client: u32,
+    topic: u32,
+    pub(crate) counts: Binned<SendCounts>,
+    pub(crate) latencies: Binned<Latencies>,
+}
+
+/// The outcomes of some sends. A record that was never sent and a slow commit count as one failed send each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "[u64; 3]", into = "[u64; 3]")]
+pub struct SendCounts {
+    /// The number of sends.
+    pub sends: u64,
+    /// The number of those that were acknowledged, at any later time.
+    pub acknowledged: u64,
+    /// The number of those that were acknowledged within [`UNAVAILABLE_AFTER_S`].
+    pub prompt: u64,
+}
+
+impl From<[u64; 3]> for SendCounts {
+    fn from([sends, acknowledged, prompt]: [u64; 3]) -> SendCounts {
+        SendCounts { sends, acknowledged, prompt }
+    }
+}
+
+impl From<SendCounts> for [u64; 3] {
+    fn from(counts: SendCounts) -> [u64; 3] {
+        [counts.sends, counts.acknowledged, counts.prompt]
+    }
+}
+
+impl SendCounts {
+    /// Adds other sends.
+    pub(crate) fn add(&mut self, other: &SendCounts) {
+        self.sends += other.sends;
+        self.acknowledged += other.acknowledged;
+        self.prompt += other.prompt;
+    }
+}
+
+/// Sends whose due times no beginning or end of a fault separates.
+#[derive(Debug, Serialize, Deserialize)]
+struct Period {
+    /// The due time of one of them.
+    due_s: f64,
+    sends: FaultedSends,
+}
+
+/// What has become of the sends that were due in some time.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct FaultedSends {
+    pub(crate) failed: usize,
+    pub(crate) unknown: usize,
+    /// The largest latency in milliseconds. 0 without a send that has one.
+    pub(crate) slowest_ms: f64,
+}
+
+impl Writes {
+    /// Notes that a fault begins or ends. That must come before the sends that are due later.
+    pub(crate) fn note_fault_time(&mut self, time_s: f64) {
+        if let Err(index) = self.fault_times_s.binary_search_by(|known| known.total_cmp(&time_s)) {
+            self.fault_times_s.insert(index, time_s);
+        }
+    }
+
+    /// Notes that a partition may have a new leader. That must come before the sends that end later.
+    pub(crate) fn note_leader_start(&mut self, partition: u32, time_s: f64) {
+        grown(&mut self.partitions, partition).leader_starts_s.push_back(time_s);
+    }
+
+    /// Takes a send, or a wait that counts like one.
+    pub(super) fn add(&mut self, op: &Operation, frame: &Frame) {
+        let took_s = op.took_s();
+        let is_slow = took_s > UNAVAILABLE_AFTER_S;
+        // At the end of a run that was cut short, a send may still be acknowledged promptly.
+        let is_decided = op.is_answered || is_slow;
+        // A quick refusal has no latency, because it must not improve a percentile.
+        let latency_ms = (op.outcome == Outcome::Ok || is_slow).then_some(took_s * 1e3);
+        if op.kind == Kind::Send {
+            self.add_to_period(op, latency_ms);
+        }
+        if !is_decided {
+            return;
+        }
+        let is_acknowledged = op.kind == Kind::Send && op.outcome == Outcome::Ok;
+        let is_prompt = is_acknowledged && !is_slow;
+        let counts = SendCounts { sends: 1, acknowledged: is_acknowledged.into(), prompt: is_prompt.into() };
+        let bin = frame.bins.of_time(op.invoked_s);
+
+        let stream = self.stream_of(op);
+        stream.counts.entry(bin).add(&counts);
+        if let Some(latency_ms) = latency_ms {
+            stream.latencies.entry(bin).add(latency_ms, frame);
+        }
+        if let Some(number) = op.partition {
+            let partition = grown(&mut self.partitions, number);
+            partition.counts.entry(bin).add(&counts);
+            if is_acknowledged {
+                partition.note_acknowledgement(op.ended_s);
+            }
+        }
+    }
+
+    /// The stream of an operation's client and topic, which is added if it is new.
+    fn stream_of(&mut self, op: &Operation) -> &mut Stream {
+        let index = *self.stream_indexes.entry((op.client, op.topic)).or_insert(self.streams.len());
+        if index == self.streams.len() {
+            let (counts, latencies) = Default::default();
+            self.streams.push(Stream { client: op.client, topic: op.topic, counts, latencies });
+        }
+        &mut self.streams[index]
+    }
+
+    /// Counts a send in the period of its due time.
+    fn add_to_period(&mut self, send: &Operation, latency_ms: Option<f64>) {
+        let index = self.period_of(send.invoked_s);
+        let sends = &mut self.periods[index].sends;
+        match send.outcome {
+            Outcome::Fail => sends.failed += 1,
+            Outcome::Info => sends.unknown += 1,
+            Outcome::Ok => {}
+        }
+        sends.slowest_ms = sends.slowest_ms.max(latency_ms.unwrap_or(0.0));
+    }
+
+    /// The index of the period of a due time, which is added if it is new. The very moment at which a fault begins or ends is
+    /// a period of its own, because it belongs to that fault and to the one that ends or begins there.
+    fn period_of(&mut self, due_s: f64) -> usize {
+        let times_s = &self.fault_times_s;
+        let next = times_s.partition_point(|time_s| *time_s < due_s);
+        let until_s = times_s.get(next).copied().unwrap_or(f64::INFINITY);
+        let since_s = times_s[..next].last().copied().unwrap_or(f64::NEG_INFINITY);
+        let is_at_fault_time = due_s == until_s;
+        let is_earlier =
+            |period: &Period| if is_at_fault_time { period.due_s < due_s } else { period.due_s <= since_s };
+        let is_same = |period: &Period| if is_at_fault_time { period.due_s == due_s } else { period.due_s < until_s };
+        let index = self.periods.partition_point(is_earlier);
+        if !self.periods.get(index).is_some_and(is_same) {
+            self.periods.insert(index, Period { due_s, sends: FaultedSends::default() });
+        }
+        index
+    }
+
+    /// The sends that were due from the beginning of a fault to its end, both included.
+    pub(crate) fn during_fault(&self, began_s: f64, ended_s: f64) -> FaultedSends {
+        let mut sum = FaultedSends::default();
+        for Period { sends, .. } in self.periods.iter().filter(|period| (began_s..=ended_s).contains(&period.due_s)) {
+            sum.failed += sends.failed;
+            sum.unknown += sends.unknown;
+            sum.slowest_ms = sum.slowest_ms.max(sends.slowest_ms);
+        }
+        sum
+    }
+
+    pub(super) fn widen(&mut self, widening: Widening) {
+        for partition in &mut self.partitions {
+            partition.counts.widen(widening, SendCounts::add);
+        }
+        for stream in &mut self.streams {
+            stream.counts.widen(widening, SendCounts::add);
+            stream.latencies.widen(widening, Latencies::merge);
+        }
+    }
+}
+
+impl PartitionWrites {
+    /// Keeps the time of an acknowledgement if it is the first since a leader has started.
+    fn note_acknowledgement(&mut self, time_s: f64) {
+        let earlier_starts = self.leader_starts_s.partition_point(|start_s| *start_s <= time_s);
+        if earlier_starts > 0 {
+            self.leader_starts_s.drain(..earlier_starts);
+            self.first_acknowledgements_s.push(time_s);
+        }
+    }
+}
