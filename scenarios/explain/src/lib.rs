@@ -32,6 +32,7 @@ mod steps;
 pub mod subjects;
 mod topics;
 
+pub use self::findings::MOST_TRACED;
 pub use self::finished_run::FinishedRun;
 pub use self::harm::{Harm, LOSSES, SKIPS};
 pub use self::steps::{is_told_from_record, saturation_note};

@@ -32,6 +32,10 @@ pub(crate) enum What {
 #[derive(Default)]
 pub struct Events {
     pub(crate) all: Vec<Event>,
+    /// For each partition, the indexes in `all` of its changes, its truncations and the starts of its leaders.
+    of_partition: SortedMap<TopicIdPartition, Vec<usize>>,
+    /// When each controller became active.
+    controllers: Vec<(Time, NodeId)>,
     pub(crate) work: ClientWork,
     /// The requests around slow sends.
     pub produces: ProduceLog,
@@ -39,8 +43,6 @@ pub struct Events {
     pub apps: Vec<(Time, String, AppChange)>,
     /// The starts and stops among `all`.
     pub(crate) lifecycles: Vec<(Time, NodeId, Lifecycle)>,
-    /// The places in `all` of each partition's changes.
-    changes: SortedMap<TopicIdPartition, Vec<usize>>,
     /// Every broker reports each record of the metadata log, and again after a restart.
     metadata_offsets: SortedSet<i64>,
     errors: SortedMap<ClientError, Time>,
@@ -52,15 +54,33 @@ impl Events {
         match obs {
             Obs::Client(client) => self.work.observe(at, node, client),
             Obs::Appended { log, .. } => self.produces.appended(at, node, *log),
+            Obs::ControllerActive { .. } => self.controllers.push((at, node)),
             Obs::PartitionCommitted { state, .. } if let Some(before) = before => {
-                self.changes.entry(state.partition).or_default().push(self.all.len());
-                self.all.push(Event { at, node, what: What::Changed(Box::new([before.clone(), state.clone()])) });
+                self.keep(Event { at, node, what: What::Changed(Box::new([before.clone(), state.clone()])) });
             }
             _ => {}
         }
         if self.is_worth_keeping(at, node, obs) {
-            self.all.push(Event { at, node, what: What::Observed(obs.clone()) });
+            self.keep(Event { at, node, what: What::Observed(obs.clone()) });
         }
+    }
+
+    /// Keeps an event, and lists it for its partition if each violation of that partition looks it up.
+    fn keep(&mut self, event: Event) {
+        let partition = match &event.what {
+            What::Changed(states) => Some(states[0].partition),
+            What::Observed(Obs::Truncated { log: id, .. } | Obs::LeaderStarted { partition: id, .. }) => Some(*id),
+            What::Observed(_) | What::Process => None,
+        };
+        if let Some(partition) = partition {
+            self.of_partition.entry(partition).or_default().push(self.all.len());
+        }
+        self.all.push(event);
+    }
+
+    /// The changes of a partition, its truncations and the starts of its leaders.
+    fn about(&self, id: TopicIdPartition) -> impl Iterator<Item = &Event> {
+        self.of_partition.get(&id).into_iter().flatten().map(|index| &self.all[*index])
     }
 
     /// Whether an observation can be a step of a finding, and repeats none that is kept already. Remembers it for that purpose.
@@ -115,15 +135,15 @@ impl Events {
         })
     }
 
-    /// The time of the first observation from `since` on that passes a test.
-    pub(crate) fn first_since(&self, since: Time, test: impl Fn(&Obs) -> bool) -> Option<Time> {
-        self.observations().find(|(at, _, obs)| *at >= since && test(obs)).map(|(at, ..)| at)
+    /// The time of a partition's first truncation or start of a leader from `since` on that passes a test.
+    pub(crate) fn first_since(&self, id: TopicIdPartition, since: Time, test: impl Fn(&Obs) -> bool) -> Option<Time> {
+        let passes = |event: &Event| matches!(&event.what, What::Observed(obs) if test(obs));
+        self.about(id).find(|event| event.at >= since && passes(event)).map(|event| event.at)
     }
 
     /// Each change of a partition's state, with the states before and after it.
     pub fn changes(&self, id: TopicIdPartition) -> impl Iterator<Item = (Time, &[PartitionState; 2])> {
-        let events = self.changes.get(&id).into_iter().flatten().map(|place| &self.all[*place]);
-        events.filter_map(|event| match &event.what {
+        self.about(id).filter_map(|event| match &event.what {
             What::Changed(states) => Some((event.at, &**states)),
             _ => None,
         })
@@ -149,8 +169,6 @@ impl Events {
 
     /// The controller that is active at a time.
     pub(crate) fn controller(&self, at: Time) -> Option<NodeId> {
-        let last =
-            self.observations().rfind(|(since, _, obs)| *since <= at && matches!(obs, Obs::ControllerActive { .. }));
-        last.map(|(_, node, _)| node)
+        self.controllers.iter().rfind(|(since, _)| *since <= at).map(|(_, node)| *node)
     }
 }

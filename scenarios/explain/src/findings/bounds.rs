@@ -27,7 +27,8 @@ struct Bounds {
 
 impl<'r> FinishedRun<'r> {
     /// Works out the scope of a violation: its partition, group and time, and then the faults that may have caused it.
-    pub(super) fn scope(&self, failure: Failure<'r>) -> Scope<'r> {
+    /// With `reads_record`, the recorded observations of its partition may narrow its time.
+    pub(super) fn scope(&self, failure: Failure<'r>, reads_record: bool) -> Scope<'r> {
         let Failure { violation, detail, chain, event } = failure;
         let class = self.class(violation);
         let Bounds { partition, from, to } = self.bounds(failure, class);
@@ -36,7 +37,8 @@ impl<'r> FinishedRun<'r> {
             Scope { violation, detail, chain, event, class, partition, group, from, to, faults: Vec::new() };
 
         // The story of one record bounds the scope better than a chain that may go back to the start.
-        let story_begins = self.log_steps(&scope).iter().map(|step| step.at).min().filter(|at| *at < to);
+        let story = if reads_record { self.log_steps(&scope) } else { Vec::new() };
+        let story_begins = story.iter().map(|step| step.at).min().filter(|at| *at < to);
         scope.from = story_begins.unwrap_or(from);
 
         // A history's anomaly is found at the end of the run, whereas most invariants break soon after their fault.
@@ -104,14 +106,10 @@ impl<'r> FinishedRun<'r> {
             return Some(first_acknowledged);
         }
         let lacks_record = |end: i64| end <= lost.offsets[0] || !self.has_truth;
-        let truncated = self.events.first_since(
-            first_acknowledged,
-            |obs| matches!(*obs, Obs::Truncated { log, end } if log == id && lacks_record(end)),
-        );
-        let elected = self.events.first_since(
-            first_acknowledged,
-            |obs| matches!(*obs, Obs::LeaderStarted { partition, end, .. } if partition == id && lacks_record(end)),
-        );
+        let truncates_it = |obs: &Obs| matches!(*obs, Obs::Truncated { end, .. } if lacks_record(end));
+        let leads_without_it = |obs: &Obs| matches!(*obs, Obs::LeaderStarted { end, .. } if lacks_record(end));
+        let truncated = self.events.first_since(id, first_acknowledged, truncates_it);
+        let elected = self.events.first_since(id, first_acknowledged, leads_without_it);
         let latest = truncated.max(elected);
         if self.has_truth {
             return latest;
@@ -122,8 +120,8 @@ impl<'r> FinishedRun<'r> {
         if latest >= Some(last_acknowledged) {
             return latest;
         }
-        let is_election = |obs: &Obs| matches!(*obs, Obs::LeaderStarted { partition, .. } if partition == id);
-        self.events.first_since(last_acknowledged, is_election).or(latest)
+        let is_election = |obs: &Obs| matches!(*obs, Obs::LeaderStarted { .. });
+        self.events.first_since(id, last_acknowledged, is_election).or(latest)
     }
 
     /// The group that a violation names, or that of its node, or else the only one that reads its partition.

@@ -46,7 +46,7 @@ fn longest_wait(waits: &Waits) -> Option<(Measure, Wait)> {
 impl FinishedRun<'_> {
     /// The finding for the violation that [`Measures::add_longest_wait`] has returned.
     pub fn longest_wait_finding(&self, wait: &Violation) -> Option<Finding> {
-        let scope = self.scope(Failure { violation: wait, detail: "", chain: &[], event: None });
+        let scope = self.scope(Failure { violation: wait, detail: "", chain: &[], event: None }, true);
         let place = self.place(wait.partition?);
         let length = duration(Span(self.missed(wait)?.value).as_secs_f64());
         let harm = if scope.class == Class::WriteWait {

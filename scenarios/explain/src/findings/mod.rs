@@ -9,7 +9,7 @@ mod headline;
 mod longest_wait;
 mod sentences;
 
-use tribunal_contract::{SortedSet, StableSort, Time};
+use tribunal_contract::{SortedMap, SortedSet, StableSort, Time};
 use tribunal_model::Property;
 use tribunal_reports::Finding;
 
@@ -17,13 +17,24 @@ use crate::evidence::Failure;
 use crate::finished_run::FinishedRun;
 use crate::scope::{Class, Scope};
 
+/// The number of violations of each property that are followed through the whole recording of a run. One cause violates a property
+/// in every partition that it hits, and the order of time is enough for the others.
+pub const MOST_TRACED: usize = 8;
+
 /// A finding quotes this many of the first wrong steps.
 const MOST_DETAILS: usize = 3;
 
 impl<'r> FinishedRun<'r> {
     /// One finding for each cause of the violations that fail the run, the worst harm first.
     pub fn findings(&self, failures: impl Iterator<Item = Failure<'r>>) -> Vec<Finding> {
-        let mut causes = group_by_cause(failures.map(|failure| self.scope(failure)));
+        let mut counts: SortedMap<Property, usize> = SortedMap::new();
+        let mut scopes = Vec::new();
+        for failure in failures {
+            let count = counts.entry(failure.violation.property).or_default();
+            *count += 1;
+            scopes.push(self.scope(failure, *count <= MOST_TRACED));
+        }
+        let mut causes = group_by_cause(scopes);
         for violations in &mut causes {
             violations.stable_sort_by_key(severity_order);
         }
@@ -60,8 +71,8 @@ impl<'r> FinishedRun<'r> {
 }
 
 /// Puts violations that share a cause into one list. A violation that shares one with several lists joins them.
-fn group_by_cause<'r>(violations: impl Iterator<Item = Scope<'r>>) -> Vec<Vec<Scope<'r>>> {
-    let mut causes: Vec<Vec<Scope<'r>>> = Vec::new();
+fn group_by_cause(violations: Vec<Scope<'_>>) -> Vec<Vec<Scope<'_>>> {
+    let mut causes: Vec<Vec<Scope<'_>>> = Vec::new();
     for violation in violations {
         let mut related = causes.extract_if(.., |cause| cause.iter().any(|other| share_a_cause(&violation, other)));
         // The first list grows in place, because one cause may have a violation for each of thousands of partitions.

@@ -3,7 +3,7 @@
 use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_explain::evidence::{LOST_FILE, REFUSED};
-use tribunal_explain::observations;
+use tribunal_explain::{MOST_TRACED, observations};
 use tribunal_model::{CauseStep, Entity, Property, Violation};
 use tribunal_reports::ObservationRecord;
 use tribunal_reports::causal::{ChainStep, Past, Question, Story, step_kind};
@@ -21,10 +21,6 @@ const WITH_CAUSAL_CHAIN: [Property; 5] = {
 
 /// The kind of a step that only its violation makes worth telling.
 const EVIDENCE: &str = "evidence";
-
-/// The number of violations of each property whose messages are followed through the trace. One cause violates a property in every
-/// partition that it hits, and the order of time is enough for the others.
-const MOST_TRACED: usize = 8;
 
 /// A violation to explain.
 pub(crate) struct Case<'c> {
