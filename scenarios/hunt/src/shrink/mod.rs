@@ -61,8 +61,9 @@ const MOST_EVENTS: u64 = 32_000_000;
 const MOST_EVENTS_ONCE_SMALL: u64 = 3_000_000;
 /// The real time after which a candidate with simulated programs is given up, because one of them computes without end.
 const ENDLESS: Duration = Duration::from_secs(120);
-/// A run with more steps of machines is large. No drawn scenario of a hunt is meant to be.
+/// A run with more steps of machines, or with more partitions, is large.
 const LARGE_RUN: u64 = 100_000;
+const MANY_PARTITIONS: u32 = 50;
 
 /// How much later than the best plan a candidate may break an invariant.
 const PATIENCE: Span = Span::from_secs(1);
@@ -170,7 +171,8 @@ impl Search<'_> {
 
     /// Whether a run of the best plan costs so much that big steps come first.
     fn is_large(&self) -> bool {
-        self.best_events > LARGE_RUN
+        let partitions: u32 = self.best.topics.iter().map(|topic| topic.partitions).sum();
+        self.best_events > LARGE_RUN || partitions > MANY_PARTITIONS
     }
 
     /// Whether a candidate has other settings than those that it must keep.
