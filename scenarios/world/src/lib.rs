@@ -49,6 +49,9 @@
 //! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `outside.rs`, `kernel/attachment.rs`, `phases/real.rs` |
 //! | runs whose clients are a user's program | `phases/served.rs`, `kernel/observer/reported.rs` |
 //! | request faults | `requests/mod.rs`, `kernel/gate.rs`, `faults/requests.rs` |
+//! | the time, memory and disk space that a run needs | `phases/resources.rs`, `trial/monitor.rs`, `trial/forecast.rs`, `trial/load.rs` |
+//! | causal chains; in a long run, from its landmarks or from a repeat | `recording/explain/chains.rs`; `recording/explain/landmarks.rs`, `phases/repeat.rs` |
+//! | which runs of a command are reported, and which are cancelled | `run/turns.rs` |
 //! | the files of a long run | `phases/long.rs` decides; `recording/part.rs` and `recording/background.rs` carry; `recording/spool.rs` writes all files, and `recording/brief.rs` only figures |
 //! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
 //!

@@ -19,6 +19,7 @@ mod processes;
 mod real;
 mod repeat;
 mod replication;
+mod resources;
 mod run_events;
 mod served;
 mod setup;

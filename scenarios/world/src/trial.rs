@@ -3,7 +3,9 @@
 pub(crate) mod activities;
 pub(crate) mod cancel;
 pub(crate) mod expectations;
+pub(crate) mod forecast;
 pub(crate) mod hunt_scope;
+pub(crate) mod load;
 pub(crate) mod marks;
 pub(crate) mod monitor;
 pub(crate) mod result;

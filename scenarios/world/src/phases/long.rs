@@ -1,7 +1,6 @@
 //! Keeps the record of a long run out of memory.
 
 use tribunal_contract::{Span, Time};
-use tribunal_language::{Plan, Workload};
 use tribunal_model::WaitLog;
 use tribunal_reports::{FaultTimes, Outline, RunFolder};
 use tribunal_sim::Ran;
@@ -15,7 +14,7 @@ use crate::recording::operations::Pairing;
 use crate::recording::part::Destination;
 use crate::recording::records::seconds;
 use crate::recording::spool::{LONG_RUN, MAX_EXPLAINED, Spool, wants_plain_files};
-use crate::trial::cancel::cancellation;
+use crate::trial::load::Load;
 
 /// A run that will have more events or observations gets a brief folder.
 const MOST_WITH_ALL_FILES: u64 = 2_000_000;
@@ -50,14 +49,11 @@ impl Run<'_> {
 
     /// Decides whether the folder of a run that has turned out to be long is brief, and opens its writer.
     fn open_writer(&mut self, folder: RunFolder) -> Writer {
-        let is_only_kernel = self.hub.is_none() && self.program.is_none() && self.attachment().is_none();
-        if !is_only_kernel {
+        if !self.is_only_kernel() {
             // Other simulators forbid threads, or take over the signals of the process.
             return Writer::direct(Spool::new(&folder).map(|spool| Destination::AllFiles(Box::new(spool))));
         }
-        // No command can repeat a run with the applications of a test.
-        let may_be_brief = folder.may_be_brief() && self.test.apps.is_empty() && !wants_plain_files();
-        if !(may_be_brief && self.is_too_large_for_all_files()) {
+        if !self.gets_brief_folder(&folder) {
             return Writer::in_background(move || Ok(Destination::AllFiles(Box::new(Spool::new(&folder)?))));
         }
         recorded::keep_outline(&mut self.kernel);
@@ -71,20 +67,36 @@ impl Run<'_> {
         Writer::in_background(move || Ok(Destination::Brief(Box::new(Brief::new(&folder, outline)))))
     }
 
+    /// Whether neither a program nor another simulator takes part in the run.
+    pub(super) fn is_only_kernel(&self) -> bool {
+        self.hub.is_none() && self.program.is_none() && self.attachment().is_none()
+    }
+
+    /// Whether the folder of a long run on the kernel alone becomes brief.
+    pub(super) fn gets_brief_folder(&self, folder: &RunFolder) -> bool {
+        // No command can repeat a run with the applications of a test.
+        let may_be_brief = folder.may_be_brief() && self.test.apps.is_empty() && !wants_plain_files();
+        may_be_brief && self.is_too_large_for_all_files()
+    }
+
+    /// The number of replicas of the plan's topics.
+    pub(super) fn replicas(&self) -> u64 {
+        self.plan.topics.iter().map(|topic| u64::from(topic.partitions) * u64::from(topic.replication)).sum()
+    }
+
     /// The time from the workload's zero to its planned end, or to the early end of the run.
-    fn planned_length(&self) -> Span {
+    pub(super) fn planned_length(&self) -> Span {
         self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration))
     }
 
     /// Whether the cluster is large, or the run will have too many events: by its pace so far, or by its planned records.
     fn is_too_large_for_all_files(&self) -> bool {
-        let topics = self.plan.topics.iter();
-        let replicas: u64 = topics.map(|topic| u64::from(topic.partitions) * u64::from(topic.replication)).sum();
         let planned_end = self.zero + self.planned_length();
         let growth = planned_end.0 as f64 / self.kernel.now().0.max(1) as f64;
         let by_pace = (self.size() as f64 * growth) as u64;
-        let by_records = records_by_rate(self.plan).saturating_mul(OBSERVATIONS_OF_A_RECORD);
-        replicas > MOST_REPLICAS_WITH_ALL_FILES || by_pace.max(by_records) > MOST_WITH_ALL_FILES
+        let records = Load::of(self.plan).between(Span::ZERO, self.plan.duration).records as u64;
+        let by_records = records.saturating_mul(OBSERVATIONS_OF_A_RECORD);
+        self.replicas() > MOST_REPLICAS_WITH_ALL_FILES || by_pace.max(by_records) > MOST_WITH_ALL_FILES
     }
 
     /// Gives the writer what the run has recorded since the part before.
@@ -162,46 +174,4 @@ impl Run<'_> {
     pub(super) fn size(&self) -> u64 {
         self.kernel.stats().events.max(self.kernel.observer().tallies.observed)
     }
-
-    /// Ends the run early if it is cancelled, and returns whether it is.
-    pub(super) fn ends_if_cancelled(&mut self) -> bool {
-        let Some(why) = cancellation() else { return false };
-        if self.limit.is_none() {
-            (self.limit, self.until) = (Some(why.to_owned()), Some(self.kernel.now().since(self.zero)));
-            self.end_serving();
-        }
-        true
-    }
-
-    /// Reports progress, and ends the run before memory or disk space runs out.
-    pub(super) fn watch_resources(&mut self) {
-        if self.ends_if_cancelled() {
-            return;
-        }
-        let at = self.kernel.now().since(self.zero);
-        let Some(monitor) = &mut self.monitor else { return };
-        // A report reads the trace as a stream, so its length needs no memory.
-        let trace = 0;
-        let operations = self.kernel.observer().checks.history.operations();
-        let end = self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration));
-        let limit =
-            monitor.look(self.plan, at, trace, operations).or_else(|| monitor.forecast(at, end, trace, operations));
-        if limit.is_some() || self.output.writer.as_ref().is_some_and(Writer::has_failed) {
-            (self.limit, self.until, self.monitor) = (limit, Some(at), None);
-        }
-    }
-}
-
-/// The number of records that the producers with a rate will send.
-fn records_by_rate(plan: &Plan) -> u64 {
-    let mut records = 0.0;
-    for workload in &plan.workloads {
-        if let Workload::Producer(producer) = workload
-            && let Some(rate) = producer.rate
-        {
-            let length = producer.lasts.unwrap_or(plan.duration).min(plan.duration);
-            records += length.as_secs_f64() / rate.per.as_secs_f64() * f64::from(rate.count);
-        }
-    }
-    records as u64
 }

@@ -24,7 +24,7 @@ impl Run<'_> {
         let longest = if is_polled { build::broker_settings(plan).replica_fetch_backoff } else { WARM_UP_LIMIT };
         let limit = self.kernel.now() + longest.min(WARM_UP_LIMIT);
         while self.kernel.now() < limit && (is_polled || !self.have_followers_fetched()) {
-            if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
+            if self.ends_in_warm_up() || self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
                 return;
             }
             self.consult_program();

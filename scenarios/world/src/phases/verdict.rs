@@ -51,7 +51,7 @@ impl Run<'_> {
             let note = self.store(folder, &judged, &outcomes)?;
             judged.notes.extend(note);
         }
-        self.add_causal_chains(&mut judged);
+        self.add_causal_chains(&mut judged)?;
         let answer = self.explain(&mut judged, folder.is_some());
         if let (Some(folder), Some(answer)) = (&folder, &answer) {
             folder.write_answer(answer)?;

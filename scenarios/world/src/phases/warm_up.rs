@@ -30,14 +30,14 @@ impl Run<'_> {
         let allowed = self.time_to_start();
         let limit = self.kernel.now() + allowed;
         while self.is_too_early_to_place() && self.kernel.now() < limit {
-            if self.ends_if_cancelled() || self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
+            if self.ends_in_warm_up() || self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
                 return false;
             }
         }
         self.kernel.start(ADMIN);
         loop {
             let now = self.kernel.now();
-            if self.ends_if_cancelled() || self.run_until(now + step).await == Ran::Stopped {
+            if self.ends_in_warm_up() || self.run_until(now + step).await == Ran::Stopped {
                 return false;
             }
             self.consult_program();
@@ -60,7 +60,7 @@ impl Run<'_> {
         self.draw_zero().await;
         self.await_program().await;
         self.await_polls().await;
-        if self.ends_if_cancelled() {
+        if self.ends_in_warm_up() {
             return false;
         }
         self.zero = self.kernel.now();

@@ -134,3 +134,13 @@ pub(crate) fn wants_plain_files() -> bool {
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {
     |source| ReportError::Io { path: folder.path().to_owned(), source }
 }
+
+/// The usual size of all files of a run with this many events, in bytes.
+pub(crate) fn size_of_all_files(events: u64) -> u64 {
+    /// The bytes for an event in plain files, and the factor by which they are compressed.
+    const PLAIN_EVENT: u64 = 200;
+    const COMPRESSION: u64 = 10;
+
+    let plain = events.saturating_mul(PLAIN_EVENT);
+    if plain > MAX_PLAIN && !wants_plain_files() { plain / COMPRESSION } else { plain }
+}

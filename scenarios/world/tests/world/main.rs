@@ -4,6 +4,7 @@ mod atlas;
 mod branches;
 mod checks;
 mod expectations;
+mod landmarks;
 mod names;
 mod notes;
 mod only_voter;

@@ -4,7 +4,7 @@ use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_explain::subjects::{excuse_records, subject_record};
 use tribunal_explain::{Harm, LOSSES, is_told_from_record};
 use tribunal_model::PropertyKind;
-use tribunal_reports::Answer;
+use tribunal_reports::{Answer, ReportError};
 
 use super::Judged;
 use crate::capabilities::Feature;
@@ -16,20 +16,21 @@ use crate::trial::counts;
 impl Run<'_> {
     /// Adds a causal chain to each violation that the checks have found: from the trace if that is in memory, and else from the
     /// landmarks. A long run is repeated only for the violations that its landmarks do not explain.
-    pub(super) fn add_causal_chains(&mut self, judged: &mut Judged) {
+    pub(super) fn add_causal_chains(&mut self, judged: &mut Judged) -> Result<(), ReportError> {
         self.attribute_to_processes(&mut judged.checked.violations);
         // A causal chain needs the brokers' own events.
         if judged.of_cluster == 0 || !self.can().has(Feature::BrokerState) {
-            return;
+            return Ok(());
         }
         if self.kernel.trace().is_some() && !self.output.has_spilled {
             recorded::observations(&self.kernel, &self.names, self.zero).explain(judged.cases());
-            return;
+            return Ok(());
         }
         self.explain_by_landmarks(judged.cases());
         if self.limit.is_none() && self.output.repeat.is_some() {
-            self.explain_by_repeat(judged);
+            self.explain_by_repeat(judged)?;
         }
+        Ok(())
     }
 
     fn explain_by_landmarks(&self, cases: Vec<Case<'_>>) {
@@ -41,9 +42,10 @@ impl Run<'_> {
     }
 
     /// Records the time before the violations that need a recording, if there are any, and explains the violations of that time again.
-    fn explain_by_repeat(&mut self, judged: &mut Judged) {
-        let Some(window) = self.window_for(&self.times_to_record(judged)) else { return };
-        let Some(mut again) = self.repeat(&window) else { return };
+    fn explain_by_repeat(&mut self, judged: &mut Judged) -> Result<(), ReportError> {
+        let times = self.times_to_record(judged);
+        let Some(window) = self.window_for(&times) else { return Ok(()) };
+        let Some(mut again) = self.repeat(&window) else { return Ok(()) };
         let dropped = again.output.window.as_ref().map_or(0, |window| window.dropped);
         let mut cases = judged.cases();
         cases.retain(|case| window.contains(&case.violation.at));
@@ -53,6 +55,15 @@ impl Run<'_> {
         if dropped == 0 {
             self.output.repeated_record = again.kernel.observer_mut().records.record.take().unwrap_or_default();
         }
+        if let Some(folder) = &self.output.folder
+            && let Some(mut trace) = again.kernel.take_trace()
+        {
+            // The page draws the messages before the first violation.
+            let first_violation = times.into_iter().fold(*window.end(), Time::min);
+            trace.events.truncate(trace.events.partition_point(|event| event.at <= first_violation));
+            folder.write_violation_window(&trace)?;
+        }
+        Ok(())
     }
 
     /// For each property that fails the run and whose finding needs a recording, the time of its first such violation.
