@@ -16,7 +16,7 @@ const FILE: &str = "excerpts.bin";
 const VIOLATION_FILE: &str = "violation-excerpt.bin";
 
 /// The time that a window shows before its subject, in seconds.
-pub(crate) const BEFORE_S: f64 = 0.25;
+const BEFORE_S: f64 = 0.25;
 /// The time that a window shows after the beginning of a fault, in seconds.
 const AFTER_S: f64 = 1.25;
 /// The longest time before a violation that its window may cover for the steps of its chain, in seconds.
@@ -50,8 +50,13 @@ pub(crate) fn time_of_violation(violation: &ViolationRecord, end_s: f64) -> f64 
 pub(crate) fn around_violation(violation: &ViolationRecord, end_s: f64) -> Times {
     let time_s = time_of_violation(violation, end_s);
     let first_step_s = violation.chain.iter().map(|step| step.time_s).fold(time_s, f64::min);
-    let from_s = first_step_s.max(time_s - LONGEST_S) - BEFORE_S;
-    from_s.max(-0.5)..=time_s + 0.02
+    let widest = before_violation(time_s);
+    widest.start().max(first_step_s - BEFORE_S)..=*widest.end()
+}
+
+/// The widest window that a violation at this time can have.
+pub(crate) fn before_violation(time_s: f64) -> Times {
+    (time_s - LONGEST_S - BEFORE_S).max(-0.5)..=time_s + 0.02
 }
 
 /// The time of an event in seconds since the workload's zero, which is `zero_ns` on the trace's clock.
@@ -68,6 +73,25 @@ fn within<'e>(events: &'e [TraceEvent], times: &Times, zero_ns: u64) -> &'e [Tra
 /// As many of the last events as a window shows.
 fn last_events(events: &[TraceEvent]) -> &[TraceEvent] {
     &events[events.len().saturating_sub(MOST_EVENTS)..]
+}
+
+/// The last events of a trace, with which a window that opens later may begin.
+#[derive(Debug, Default)]
+pub(crate) struct Recent(Vec<TraceEvent>);
+
+impl Recent {
+    /// Takes the next events of the trace.
+    pub(crate) fn add(&mut self, events: &[TraceEvent]) {
+        if self.0.len() > 2 * MOST_EVENTS {
+            self.0.drain(..self.0.len() - MOST_EVENTS);
+        }
+        self.0.extend(last_events(events));
+    }
+
+    /// At least as many of the last events as a window shows, if the trace has that many.
+    pub(crate) fn events(&self) -> &[TraceEvent] {
+        &self.0
+    }
 }
 
 /// The parts of a trace that a page shows.
@@ -140,6 +164,10 @@ impl Excerpts {
             let Trace { labels, events } = stored.remove(0);
             self.labels = labels;
             self.of_processes = events;
+        }
+        // These windows lack timers and observations, so decoding has given their events wrong numbers.
+        for event in stored.iter_mut().flat_map(|trace| &mut trace.events) {
+            event.seq = u64::MAX;
         }
         let explained = read_traces(&folder.path().join(VIOLATION_FILE))?;
         for (index, window) in self.windows.iter_mut().enumerate() {

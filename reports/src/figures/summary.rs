@@ -5,11 +5,11 @@
 use std::io::BufRead;
 
 use serde::{Deserialize, Serialize};
-use tribunal_sim::trace::{Trace, TraceEvent};
+use tribunal_sim::trace::Trace;
 
 use crate::figures::activity::{Activity, ActivityMeter};
 use crate::figures::bins::{Bins, Widening};
-use crate::figures::excerpts::{self, Excerpts};
+use crate::figures::excerpts::{self, Excerpts, Recent, Times};
 use crate::figures::operations::{Labels, Operation};
 use crate::figures::replica_rows::{KeptRows, ReplicaName, ReplicaState};
 use crate::figures::totals::{Frame, Totals};
@@ -107,14 +107,12 @@ pub struct ReplicaHandle {
 /// of replicas, and then the operations, because the later ones are counted by what the earlier ones say.
 #[derive(Debug)]
 pub struct Summarizer {
-    zero_ns: u64,
     bins: Bins,
     totals: Totals,
     replicas: KeptRows,
     activity: ActivityMeter,
     excerpts: Excerpts,
-    /// The last events, with which the window of the next fault may begin.
-    recent: Vec<TraceEvent>,
+    recent: Recent,
 }
 
 impl Summarizer {
@@ -122,13 +120,12 @@ impl Summarizer {
     pub fn new(Outline { zero_ns, length_s, clients }: Outline) -> Summarizer {
         let bins = Bins::endless(Bins::of(length_s).width_s);
         Summarizer {
-            zero_ns,
             bins,
             totals: Totals::new(Frame { bins, length_s, clients, is_rounded: true }),
             replicas: KeptRows::default(),
             activity: ActivityMeter::new(zero_ns, bins),
             excerpts: Excerpts::new(zero_ns, [excerpts::BEGINNING]),
-            recent: Vec::new(),
+            recent: Recent::default(),
         }
     }
 
@@ -148,10 +145,19 @@ impl Summarizer {
             self.replicas.keep_exact_at(time_s);
         }
         for fault in happened.take(excerpts::MOST_WINDOWS) {
-            let times = excerpts::around_fault(fault.began_s);
-            if !self.excerpts.windows.iter().any(|window| window.times == times) {
-                self.excerpts.open_window(times, &self.recent);
-            }
+            self.keep_window(excerpts::around_fault(fault.began_s));
+        }
+    }
+
+    /// Takes the time of the run's first violation.
+    pub fn note_violation(&mut self, time_s: f64) {
+        self.keep_window(excerpts::before_violation(time_s));
+    }
+
+    /// Keeps the events in a range of time for the space-time diagram, unless that is done already.
+    fn keep_window(&mut self, times: Times) {
+        if !self.excerpts.windows.iter().any(|window| window.times == times) {
+            self.excerpts.open_window(times, self.recent.events());
         }
     }
 
@@ -160,11 +166,7 @@ impl Summarizer {
         self.activity.add(&events);
         self.excerpts.add(&events);
         self.excerpts.labels = labels;
-        let Some(last) = events.last() else { return };
-        let since_s = excerpts::seconds(last, self.zero_ns) - excerpts::BEFORE_S;
-        let is_old = |event: &TraceEvent| excerpts::seconds(event, self.zero_ns) < since_s;
-        self.recent.drain(..self.recent.partition_point(is_old));
-        self.recent.extend(&events[events.partition_point(is_old)..]);
+        self.recent.add(&events);
     }
 
     /// Takes an event of a group.

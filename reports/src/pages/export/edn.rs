@@ -6,7 +6,9 @@
 
 mod lines;
 
-use lines::Line;
+use std::collections::VecDeque;
+
+use lines::{Line, Survey};
 use tribunal_contract::{SortedMap, SortedSet};
 
 use super::Output;
@@ -63,8 +65,10 @@ impl TransactionalSend {
 
 #[derive(Default)]
 struct History {
-    /// The operations, one a line.
-    out: Vec<String>,
+    /// The lines of the operations that are not written yet. That of an open transaction's invocation is empty.
+    out: VecDeque<String>,
+    /// The number of operations before those.
+    written: usize,
     /// The clients that send in transactions.
     transactional: SortedSet<String>,
     transactions: SortedMap<String, Transaction>,
@@ -78,34 +82,48 @@ struct History {
     poll: Option<Poll>,
 }
 
+/// Writes the history of a run.
 pub(super) fn write(folder: &RunFolder, out: &mut Output<'_>) -> Result<(), ReportError> {
-    let lines = lines::read(&folder.path().join("history.jsonl"))?;
-    let mut history = History::default();
-    let begun = lines.iter().filter(|line| line.event == "transaction-begun");
-    history.transactional = begun.map(|line| line.client.clone()).collect();
+    let path = folder.path().join("history.jsonl");
+    let survey = Survey::of(&path)?;
+    let mut history = History { transactional: survey.transactional.clone(), ..History::default() };
     let committed =
         if folder.path().join("run.json").exists() { folder.read_run()?.read_committed } else { Vec::new() };
     // Jepsen's checker takes every consumer for one of committed records.
-    let counts = |line: &Line| {
-        line.event != "polled"
-            || history.transactional.is_empty()
-            || committed.is_empty()
-            || committed.contains(&line.client)
-    };
-    let lines: Vec<Line> = lines.into_iter().filter(counts).collect();
-    let end = lines.last().map_or(0.0, |line| line.time_s);
-    lines.into_iter().for_each(|line| history.take(line));
+    let do_all_polls_count = survey.transactional.is_empty() || committed.is_empty();
+    let mut end_s = 0.0;
+    survey.for_each(&path, |line| {
+        if line.event != "polled" || do_all_polls_count || committed.contains(&line.client) {
+            end_s = line.time_s;
+            history.take(line);
+        }
+        history.write_complete(out)
+    })?;
     history.finish_poll();
     for (_, transaction) in std::mem::take(&mut history.transactions) {
-        history.finish_transaction(transaction, end, ":info");
+        history.finish_transaction(transaction, end_s, ":info");
     }
     for (_, send) in std::mem::take(&mut history.sends) {
-        history.give_up(send, end);
+        history.give_up(send, end_s);
     }
-    history.out.iter().try_for_each(|line| out.text(line))
+    history.write_complete(out)
 }
 
 impl History {
+    /// Writes the operations up to the invocation of the first open transaction.
+    fn write_complete(&mut self, out: &mut Output<'_>) -> Result<(), ReportError> {
+        while let Some(line) = self.out.pop_front_if(|line| !line.is_empty()) {
+            self.written += 1;
+            out.text(&line)?;
+        }
+        Ok(())
+    }
+
+    /// The index of the next operation.
+    fn next_index(&self) -> usize {
+        self.written + self.out.len()
+    }
+
     fn take(&mut self, line: Line) {
         if self.transactional.contains(&line.client) {
             return self.take_in_transaction(line);
@@ -168,8 +186,8 @@ impl History {
         if !self.transactions.contains_key(&line.client) {
             let process = self.consumer(&line.client);
             // The invocation lists all polls and sends, so its line stays empty until the transaction ends.
-            let invoked = self.out.len();
-            self.out.push(String::new());
+            let invoked = self.next_index();
+            self.out.push_back(String::new());
             let open =
                 Transaction { process, time_s: line.time_s, invoked, polled: SortedMap::new(), sent: Vec::new() };
             self.transactions.insert(line.client.clone(), open);
@@ -198,7 +216,7 @@ impl History {
         results.extend(sent.iter().map(TransactionalSend::completed));
         let invocation = format!("[{}]", requests.join(" "));
         let completion = if kind == ":ok" { format!("[{}]", results.join(" ")) } else { invocation.clone() };
-        self.out[invoked] = line_of(invoked, begun_s, ":invoke", process, ":txn", &invocation, None);
+        self.out[invoked - self.written] = line_of(invoked, begun_s, ":invoke", process, ":txn", &invocation, None);
         self.operation(time_s, kind, process, ":txn", &completion, None);
         if kind == ":info" {
             // A Jepsen process ends with an operation of unknown outcome.
@@ -285,7 +303,7 @@ impl History {
     }
 
     fn operation(&mut self, time_s: f64, kind: &str, process: u64, f: &str, value: &str, error: Option<String>) {
-        self.out.push(line_of(self.out.len(), time_s, kind, process, f, value, error));
+        self.out.push_back(line_of(self.next_index(), time_s, kind, process, f, value, error));
     }
 }
 

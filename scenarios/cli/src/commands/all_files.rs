@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use tribunal_contract::Span;
+use tribunal_language::parse_seed;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_world::KernelWorld;
 use tribunal_world::run::{How, run_caught};
@@ -39,11 +41,14 @@ pub(super) fn repeat(brief: &RunFolder, scratch: &Path) -> Result<RunFolder, Unr
     let (request, bugs) = select::replay(brief.path(), None).map_err(Unrepeated::Wrong)?;
     let plan = request.subject.plan();
     let folder = RunFolder::create(scratch)?;
-    let trial = run_caught(&KernelWorld, &plan, &How { bugs: &bugs, folder: Some(&folder), ..How::default() })?;
-    if request.recorded != Some(trial.trace_hash) {
+    let verdict = brief.read_verdict()?;
+    // A run that `--until` or a limit has ended is repeated up to the same time.
+    let until = brief.read_answer()?.cut_short_s.map(|end_s| Span((end_s * 1e9).round() as u64));
+    let trial = run_caught(&KernelWorld, &plan, &How { bugs: &bugs, folder: Some(&folder), until, ..How::default() })?;
+    if parse_seed(&verdict.trace_hash).ok() != Some(trial.trace_hash) {
         return Err(Unrepeated::Failed(RepeatError::OtherRun(brief.path().display().to_string())));
     }
     folder.write_text("plan.toml", &plan.to_toml())?;
-    folder.write_verdict(&brief.read_verdict()?)?;
+    folder.write_verdict(&verdict)?;
     Ok(folder)
 }

@@ -115,8 +115,7 @@ impl Run<'_> {
     /// What the faults and the clients have done since the part before. Empty unless the folder is brief.
     /// `final_waits` is the whole log of waits if the run has ended.
     pub(super) fn progress(&mut self, final_waits: Option<&WaitLog>) -> Progress {
-        let faults = self.fault_times();
-        let Some(pairing) = &mut self.output.operations else { return Progress::default() };
+        let Some(mut pairing) = self.output.operations.take() else { return Progress::default() };
         let new_entries = self.kernel.observer_mut().checks.history.take_new();
         let now = self.kernel.now();
         let observer = self.kernel.observer();
@@ -134,13 +133,16 @@ impl Run<'_> {
             Some(_) => pairing.finish(waits, &observer.clients.ends),
             None => pairing.end_poll(),
         }
-        Progress {
+        let progress = Progress {
             now,
-            faults,
+            faults: self.fault_times(),
+            first_violation: observer.failures.violations.first().map(|violation| violation.at),
             group_starts: group_starts.iter().map(|(group, at)| (group.clone(), *at)).collect(),
             operations: std::mem::take(&mut pairing.complete),
             settled_until: pairing.oldest_awaited(waits).unwrap_or(now),
-        }
+        };
+        self.output.operations = Some(pairing);
+        progress
     }
 
     /// The times of the faults so far.

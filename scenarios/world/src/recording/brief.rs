@@ -22,6 +22,8 @@ pub(crate) struct Progress {
     pub(crate) now: Time,
     /// All faults so far.
     pub(crate) faults: Vec<FaultTimes>,
+    /// The time of the first violation, if there is one.
+    pub(crate) first_violation: Option<Time>,
     /// The time from which the deliveries to each of these groups count.
     pub(crate) group_starts: Vec<(Str, Time)>,
     /// The workload's operations that have ended in the part.
@@ -66,9 +68,12 @@ impl Brief {
         }
     }
 
-    /// Takes the faults and the starts of groups, by which the rest of a part is counted.
-    pub(super) fn note_faults_and_groups(&mut self, progress: &Progress) {
+    /// Takes the faults, the first violation and the starts of groups, by which the rest of a part is counted.
+    pub(super) fn note_times(&mut self, progress: &Progress) {
         self.summarizer.note_faults(&progress.faults);
+        if let Some(at) = progress.first_violation {
+            self.summarizer.note_violation(seconds(at, self.zero));
+        }
         for (group, at) in &progress.group_starts {
             self.summarizer.note_group_start(group, seconds(*at, self.zero));
         }

@@ -55,7 +55,7 @@ impl Destination {
             }
             Destination::Brief(mut brief) => {
                 let Part { trace, observed, changes, replicas, progress, names, .. } = part;
-                brief.note_faults_and_groups(&progress);
+                brief.note_times(&progress);
                 brief.add_groups(&observed, &trace, &names)?;
                 brief.add_replicas(&changes, &replicas, &names);
                 brief.add_operations(&progress, &names);

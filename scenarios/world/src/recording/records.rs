@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use tribunal_common::{TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Time};
 use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
@@ -16,7 +16,7 @@ struct Line<'a> {
     time_s: f64,
     client: &'a str,
     event: &'static str,
-    partition: String,
+    partition: &'a str,
     /// The number of topics of this name that were deleted before, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     deleted_before: Option<usize>,
@@ -100,15 +100,16 @@ pub(crate) fn write_history(
     let has_secrets = tribunal_reports::secrets::are_known();
     let masked = |text: String| if has_secrets { tribunal_reports::secrets::mask(&text).into_owned() } else { text };
     let text = |value| history.values().get(value).map(|bytes| masked(String::from_utf8_lossy(&bytes).into_owned()));
-    let mut topics: SortedMap<String, Vec<Uuid>> = SortedMap::new();
-    let mut partition_of: SortedMap<(NodeId, u64), String> = SortedMap::new();
+    let mut partitions = PartitionNames::default();
+    // The partition of each send without an acknowledgement.
+    let mut partition_of: SortedMap<(NodeId, u64), TopicIdPartition> = SortedMap::new();
     let mut others = waits.others.iter().peekable();
     let push_other = |lines: &mut tribunal_reports::JsonLines, wait: &OtherWait| {
         lines.push(&Line {
             time_s: seconds(wait.until, zero),
             client: &names.of_node(wait.node),
             event: if wait.is_commit { "slow-commit" } else { "unsent" },
-            partition: names.of_partition(wait.partition),
+            partition: &names.of_partition(wait.partition),
             due_s: Some(seconds(wait.since, zero)),
             ..Line::default()
         })
@@ -125,21 +126,23 @@ pub(crate) fn write_history(
             | OpKind::Reset { partition, .. }
             | OpKind::Retried { partition, .. }
             | OpKind::Send { partition, .. } => Some(history.partition(partition)),
-            OpKind::Failed { .. } | OpKind::TransactionBegun { .. } | OpKind::TransactionEnded { .. } => None,
+            OpKind::Failed { id, .. } => partition_of.get(&(*node, id)).copied(),
+            OpKind::TransactionBegun { .. } | OpKind::TransactionEnded { .. } => None,
         };
+        let partition = place.map(|id| partitions.of(id, names));
         let mut line = Line {
             time_s: seconds(*at, zero),
             client,
-            partition: place.map_or_else(String::new, |id| names.of_partition(id)),
-            deleted_before: place.and_then(|id| deleted_before(&mut topics, names, id)),
+            partition: partition.map_or("", |partition| &partition.name),
+            deleted_before: partition.and_then(|partition| partition.deleted_before),
             ..Line::default()
         };
         match *kind {
-            OpKind::Send { id, key, value, .. } => {
+            OpKind::Send { id, partition, key, value } => {
                 line.event = "send";
                 [line.due_s, line.abandoned_s] = [&waits.due, &waits.abandoned]
                     .map(|times| times.get(&(*node, id, *at)).map(|time| seconds(*time, zero)));
-                partition_of.insert((*node, id), line.partition.clone());
+                partition_of.insert((*node, id), history.partition(partition));
                 (line.record, line.key, line.value) = (Some(id), text(key), text(value));
             }
             OpKind::Acknowledged { id, offset, .. } => {
@@ -149,7 +152,7 @@ pub(crate) fn write_history(
             }
             OpKind::Failed { id, error, definite } => {
                 line.event = "failed";
-                line.partition = partition_of.get(&(*node, id)).cloned().unwrap_or_default();
+                line.deleted_before = None;
                 (line.record, line.definite) = (Some(id), Some(definite));
                 line.error = Some(error_name(error));
             }
@@ -186,6 +189,30 @@ pub(crate) fn write_history(
     }
     others.try_for_each(|wait| push_other(&mut lines, wait))?;
     lines.finish()
+}
+
+/// How `history.jsonl` names a partition.
+struct PartitionName {
+    name: String,
+    /// The number of topics with the same name that clients used before this one. `None` if there are none.
+    deleted_before: Option<usize>,
+}
+
+/// The names of the partitions that a history has used so far.
+#[derive(Default)]
+struct PartitionNames {
+    known: IndexedMap<TopicIdPartition, PartitionName>,
+    /// The ids that each name of a topic has had, in the order of their first use.
+    topics: SortedMap<String, Vec<Uuid>>,
+}
+
+impl PartitionNames {
+    fn of(&mut self, id: TopicIdPartition, names: &Names) -> &PartitionName {
+        self.known.entry(id).or_insert_with(|| PartitionName {
+            name: names.of_partition(id),
+            deleted_before: deleted_before(&mut self.topics, names, id),
+        })
+    }
 }
 
 /// The number of topics with the same name that clients used before this one. `None` if there are none.

@@ -6,12 +6,16 @@
 //! is none, the record is in the log twice.
 //!
 //! A topic that was deleted and created again is another topic: `orders/0 (2)`.
+//!
+//! Only the lines of such values and topics are held in memory. A first pass over the file finds them.
 
+use std::collections::{HashMap, HashSet};
 use std::io::BufRead;
 use std::path::Path;
 
 use serde::Deserialize;
-use tribunal_contract::SortedMap;
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_sim::stable_hash;
 
 use crate::ReportError;
 
@@ -40,22 +44,113 @@ struct Sent {
     failed: bool,
 }
 
-/// Reads a history.
-///
-/// # Errors
-/// If the file cannot be read, or a line is not one of a history.
-pub(super) fn read(path: &Path) -> Result<Vec<Line>, ReportError> {
-    let file = crate::files::stored::open(path).map_err(ReportError::io(path))?;
-    let mut lines: Vec<Line> = Vec::new();
-    for (number, line) in file.lines().enumerate() {
-        let line = line.map_err(ReportError::io(path))?;
-        lines.push(serde_json::from_str(&line).map_err(|error| ReportError::Corrupt {
-            path: path.to_owned(),
-            why: format!("line {}: {error}", number + 1),
-        })?);
+/// What a first pass over a history has found.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The clients that send in transactions.
+    pub(super) transactional: SortedSet<String>,
+    /// The [`value_hash`] of each value that is sent twice, or is acknowledged in another partition than that of its send.
+    doubtful_values: HashSet<u64>,
+    /// The partitions of the topics that were created again.
+    recreated: SortedSet<String>,
+}
+
+impl Survey {
+    /// Reads a history once.
+    pub(super) fn of(path: &Path) -> Result<Survey, ReportError> {
+        let mut survey = Survey::default();
+        let mut sent_values = HashSet::new();
+        // The partition and the hash of each send without an acknowledgement, by client and record number.
+        let mut open = HashMap::new();
+        for_each_stored(path, |_, line| {
+            if line.deleted_before.is_some() {
+                survey.recreated.insert(line.partition.clone());
+            }
+            let hash = value_hash(&line);
+            match line.event.as_str() {
+                "send" => {
+                    if !sent_values.insert(hash) {
+                        survey.doubtful_values.insert(hash);
+                    }
+                    open.insert((line.client, line.record), (line.partition, hash));
+                }
+                "acknowledged" => {
+                    if let Some((partition, sent_hash)) = open.remove(&(line.client, line.record))
+                        && partition != line.partition
+                    {
+                        survey.doubtful_values.insert(sent_hash);
+                    }
+                }
+                "transaction-begun" => _ = survey.transactional.insert(line.client),
+                _ => {}
+            }
+            Ok(())
+        })?;
+        Ok(survey)
     }
-    tell_apart(&mut lines);
-    Ok(lines)
+
+    /// Passes on each line of the history, with its value and its partition told apart from others.
+    pub(super) fn for_each(
+        &self,
+        path: &Path,
+        mut take: impl FnMut(Line) -> Result<(), ReportError>,
+    ) -> Result<(), ReportError> {
+        let (indexes, mut doubtful) = self.doubtful_lines(path)?;
+        tell_apart(&mut doubtful);
+        let mut told_apart = indexes.into_iter().zip(doubtful).peekable();
+        for_each_stored(path, |index, stored| match told_apart.next_if(|(next, _)| *next == index) {
+            Some((_, line)) => take(line),
+            None => take(stored),
+        })
+    }
+
+    /// The lines that may have to be told apart, with the outcomes of their sends. The first list has their indexes in the file.
+    fn doubtful_lines(&self, path: &Path) -> Result<(Vec<usize>, Vec<Line>), ReportError> {
+        let (mut indexes, mut lines) = (Vec::new(), Vec::new());
+        if self.doubtful_values.is_empty() && self.recreated.is_empty() {
+            return Ok((indexes, lines));
+        }
+        // The client and the record number of each doubtful send, until another send has the same.
+        let mut doubtful_sends = HashSet::new();
+        for_each_stored(path, |index, line| {
+            let record = (line.client.clone(), line.record);
+            let is_doubtful = match line.event.as_str() {
+                _ if self.recreated.contains(&line.partition) => true,
+                "acknowledged" | "failed" => doubtful_sends.contains(&record),
+                _ => self.doubtful_values.contains(&value_hash(&line)),
+            };
+            if line.event == "send" && is_doubtful {
+                doubtful_sends.insert(record);
+            } else if line.event == "send" {
+                doubtful_sends.remove(&record);
+            }
+            if is_doubtful {
+                indexes.push(index);
+                lines.push(line);
+            }
+            Ok(())
+        })?;
+        Ok((indexes, lines))
+    }
+}
+
+/// A hash of the partition and the value of a line. A collision only holds another line in memory.
+fn value_hash(line: &Line) -> u64 {
+    stable_hash(&(&line.partition, line.value.as_deref().unwrap_or_default()))
+}
+
+/// Passes on each line of a history as it is stored, with its index.
+fn for_each_stored(
+    path: &Path,
+    mut take: impl FnMut(usize, Line) -> Result<(), ReportError>,
+) -> Result<(), ReportError> {
+    let file = crate::files::stored::open(path).map_err(ReportError::io(path))?;
+    for (index, text) in file.lines().enumerate() {
+        let corrupt =
+            |error| ReportError::Corrupt { path: path.to_owned(), why: format!("line {}: {error}", index + 1) };
+        take(index, serde_json::from_str(&text.map_err(ReportError::io(path))?).map_err(corrupt)?)?;
+    }
+    Ok(())
 }
 
 /// The sends of each value, in the order of the history, by partition and value.
