@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::IndexedMap;
 use tribunal_model::Property;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
@@ -20,7 +20,12 @@ use crate::{About, Finding, Tally, View};
 const MAX_SILENT: usize = 64;
 
 /// The partitions of a fetch, including the idle ones of its session.
-pub(crate) type Wanted = IndexedMap<TopicIdPartition, Position>;
+#[derive(Clone, Default)]
+pub(crate) struct Wanted {
+    pub(crate) positions: IndexedMap<TopicIdPartition, Position>,
+    /// [`Sessions::log_changes`] when [`Sessions::look`] last saw these positions. `None` if they have changed since.
+    looked_at: Option<u64>,
+}
 
 /// What a consumer asks of one partition.
 #[derive(Clone, Copy, Default)]
@@ -42,9 +47,13 @@ impl Position {
     }
 }
 
-/// The fetch sessions of a broker, by id.
+/// The fetch sessions of a broker.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions(IndexedMap<i32, Session>);
+pub(crate) struct Sessions {
+    by_id: IndexedMap<i32, Session>,
+    /// How often the broker has reported something that can give a consumer records.
+    log_changes: u64,
+}
 
 #[derive(Clone, Default)]
 struct Session {
@@ -77,12 +86,12 @@ impl Sessions {
         }
         // A client's newer fetch may replace one that waits.
         open.of_lane(exchange.conn).for_each(|other| other.predicted.wanted = None);
-        let session = self.0.entry(request.session_id).or_default();
+        let session = self.by_id.entry(request.session_id).or_default();
         session.turns += 1;
         exchange.predicted.session_turn = session.turns;
         let mut wanted = match session.idle.take() {
             _ if !exchange.is_exact => return,
-            _ if request.session_epoch <= 0 => Wanted::new(),
+            _ if request.session_epoch <= 0 => Wanted::default(),
             Some((epoch, wanted)) if epoch == request.session_epoch => wanted,
             Some(_) => return exchange.predicted.error = Some(E::InvalidFetchSessionEpoch),
             None => return,
@@ -112,12 +121,41 @@ impl Sessions {
         let Some(mut wanted) = wanted else { return };
         let answered = Answered { view, exchange, request, response };
         let bytes = answered.check_partitions(&mut wanted, producers, tally);
-        if exchange.is_last && !exchange.is_disturbed && wanted.len() <= MAX_SILENT {
+        if exchange.is_last && !exchange.is_disturbed && wanted.positions.len() <= MAX_SILENT {
             answered.check_omissions(&wanted, bytes, tally);
         }
         if response.session_id != 0 {
             let next_epoch = request.session_epoch.saturating_add(1);
-            self.0.entry(response.session_id).or_default().idle = Some((next_epoch, wanted));
+            self.by_id.entry(response.session_id).or_default().idle = Some((next_epoch, wanted));
+        }
+    }
+
+    pub(crate) fn observe(&mut self, obs: &Obs) {
+        if let Obs::HighWatermark { partition, .. }
+        | Obs::LeaderStarted { partition, .. }
+        | Obs::TransactionMarked { partition, .. }
+        | Obs::LogCleaned { log: partition, .. }
+        | Obs::LogOpened { log: partition, .. }
+        | Obs::LogStart { log: partition, .. } = *obs
+            && partition != METADATA_LOG
+        {
+            self.log_changes += 1;
+        }
+    }
+
+    /// Checks that no fetch that is content with one byte waits while there are records for it.
+    ///
+    /// A session is looked at again only after its positions or the broker's logs have changed. A high watermark that moves
+    /// without a report is still found, because the response is compared with the replicas themselves.
+    pub(crate) fn look(&self, view: &View<'_>, open: &mut Open, tally: &mut Tally) {
+        for exchange in open.serving_mut() {
+            let Some(request) = of_consumer(exchange).filter(|request| request.min_bytes <= 1) else { continue };
+            let isolation = request.isolation_level;
+            let Some(wanted) = &mut exchange.predicted.wanted else { continue };
+            if wanted.looked_at != Some(self.log_changes) {
+                wanted.looked_at = Some(self.log_changes);
+                check_wait(view, wanted, isolation, tally);
+            }
         }
     }
 
@@ -125,7 +163,7 @@ impl Sessions {
     fn check_error(&self, exchange: &Exchange, session_id: i32, error: E) -> Finding {
         let Some(predicted) = exchange.predicted.error else { return Ok(()) };
         // A fetch that still waits when another one advances or closes its session no longer has the session's epoch.
-        let is_overtaken = || session_id != 0 && self.0[&session_id].turns != exchange.predicted.session_turn;
+        let is_overtaken = || session_id != 0 && self.by_id[&session_id].turns != exchange.predicted.session_turn;
         // A broker may evict a session at any time.
         require!(
             error == predicted || error == E::FetchSessionIdNotFound || is_overtaken(),
@@ -139,10 +177,13 @@ impl Sessions {
 
 /// Adds, updates and removes the partitions that a fetch names.
 fn apply_changes(view: &View<'_>, request: &FetchRequest, wanted: &mut Wanted) {
+    if !request.topics.is_empty() || !request.forgotten_topics_data.is_empty() {
+        wanted.looked_at = None;
+    }
     for asked in &request.topics {
         let topic = view.topic_id(&asked.topic, asked.topic_id);
         for one in &asked.partitions {
-            wanted.entry(TopicIdPartition { topic, partition: one.partition }).or_default().update(one);
+            wanted.positions.entry(TopicIdPartition { topic, partition: one.partition }).or_default().update(one);
         }
     }
     if request.session_epoch <= 0 {
@@ -151,7 +192,7 @@ fn apply_changes(view: &View<'_>, request: &FetchRequest, wanted: &mut Wanted) {
     for forgotten in &request.forgotten_topics_data {
         let topic = view.topic_id(&forgotten.topic, forgotten.topic_id);
         for &partition in &forgotten.partitions {
-            wanted.remove(&TopicIdPartition { topic, partition });
+            wanted.positions.remove(&TopicIdPartition { topic, partition });
         }
     }
 }
@@ -178,7 +219,7 @@ impl Answered<'_> {
         let Answered { view, exchange, request, .. } = *self;
         let mut bytes = 0;
         for (id, data) in self.partitions() {
-            let mut position = wanted.get_mut(&id);
+            let mut position = wanted.positions.get_mut(&id);
             if let Some(position) = &mut position {
                 let is_served = data.error_code == 0 && data.diverging_epoch.end_offset < 0;
                 position.told = is_served.then_some((data.high_watermark, data.log_start_offset));
@@ -200,7 +241,7 @@ impl Answered<'_> {
     /// Checks that the response leaves out only partitions without news. It has `bytes` of records.
     fn check_omissions(&self, wanted: &Wanted, bytes: usize, tally: &mut Tally) {
         let Answered { view, request, .. } = *self;
-        for (&id, position) in wanted {
+        for (&id, position) in &wanted.positions {
             let Some(replica) = view.replica(id) else { continue };
             let is_up_to_date = position.told == Some((replica.high_watermark, replica.log.start_offset()));
             // The limit on bytes may have kept the records out.
@@ -344,24 +385,12 @@ fn list_offsets(view: &View<'_>, exchange: &Exchange, tally: &mut Tally) {
     }
 }
 
-/// No fetch that is content with one byte waits while there are records for it.
-pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
-    for (request, wanted) in open
-        .serving()
-        .filter_map(|one| of_consumer(one).zip(one.predicted.wanted.as_ref()))
-        .filter(|(request, _)| request.min_bytes <= 1)
-    {
-        for (id, one) in wanted.iter().take(MAX_SILENT) {
-            if view.led(*id).is_some_and(|led| {
-                (led.log.start_offset()..limit(led, request.isolation_level)).contains(&one.fetch_offset)
-            }) {
-                tally.record(
-                    view,
-                    Property::FetchSpec,
-                    || About::Partition(*id),
-                    Err(format!("lets a fetch from offset {} wait, although it has records for it", one.fetch_offset)),
-                );
-            }
+/// Reports each partition that has records for a waiting fetch with this isolation level.
+fn check_wait(view: &View<'_>, wanted: &Wanted, isolation: i8, tally: &mut Tally) {
+    for (&id, &Position { fetch_offset, .. }) in wanted.positions.iter().take(MAX_SILENT) {
+        if view.led(id).is_some_and(|led| (led.log.start_offset()..limit(led, isolation)).contains(&fetch_offset)) {
+            let text = format!("lets a fetch from offset {fetch_offset} wait, although it has records for it");
+            tally.record(view, Property::FetchSpec, || About::Partition(id), Err(text));
         }
     }
 }

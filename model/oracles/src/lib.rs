@@ -266,7 +266,7 @@ impl Oracles {
         let (process, tally) = (&mut self.processes[view.node.index()], &mut self.tally);
         process.reloads.look(view, tally);
         causes::look(view, &process.open, tally);
-        fetch::look(view, &process.open, tally);
+        process.sessions.look(view, &mut process.open, tally);
         let calm = calm.min(view.at.since(process.changed));
         process.groups.look(view, calm, &process.open, tally);
         process.transactions.look(view, calm, tally);
@@ -296,6 +296,7 @@ impl Check for Oracles {
             process.refusing.push(*partition);
         }
         process.groups.observe(seen.obs);
+        process.sessions.observe(seen.obs);
         process.cleanings.observe(seen.obs);
         self.producers.observe(seen);
     }

@@ -150,6 +150,10 @@ impl Open {
         self.connections.values().filter_map(|queue| Some(&**queue.front()?))
     }
 
+    pub(crate) fn serving_mut(&mut self) -> impl Iterator<Item = &mut Exchange> {
+        self.connections.values_mut().filter_map(|queue| Some(&mut **queue.front_mut()?))
+    }
+
     pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Exchange> {
         self.connections.values_mut().flatten().map(|exchange| &mut **exchange)
     }

@@ -159,7 +159,7 @@ impl Parked {
             _ => Awaited::LastStable,
         };
         self.changed.clone().into_iter().find_map(|id| {
-            let one = wanted.get(&id)?;
+            let one = wanted.positions.get(&id)?;
             let wait =
                 Wait { awaited, offset: one.fetch_offset.saturating_add(1), leader_epoch: one.current_leader_epoch };
             Some((id, wait.is_over(self.leader(replicas.get(id)))?))
