@@ -1,9 +1,14 @@
-//! What Rust's allocator interface lacks: an exit code when memory runs out, and a way to return free memory.
+//! What Rust's allocator interface lacks: an exit code when memory runs out, a way to return free memory, and huge pages.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::io::Write;
 
+use tribunal_language::Plan;
+
 use crate::exit::Exit;
+
+/// With so many replicas, the heap is so large that huge pages add little to it.
+const REPLICAS_FOR_HUGE_PAGES: u64 = 3_000;
 
 /// An allocator that ends the process with exit code 120 where Rust would abort it.
 #[derive(Debug)]
@@ -61,4 +66,14 @@ pub(crate) fn out_of_memory() -> ! {
 pub(crate) fn give_memory_back() {
     // SAFETY: the function takes no pointer, may run on any thread at any time, and frees only unused memory.
     unsafe { libmimalloc_sys::mi_collect(true) }
+}
+
+/// Lets the process use huge pages from now on, if a run has a large cluster. Its events touch partitions all over the heap, and with small
+/// pages each of them waits for the translation of its addresses.
+pub(crate) fn use_huge_pages_for(plan: &Plan) {
+    if plan.replicas() >= REPLICAS_FOR_HUGE_PAGES {
+        // A refusal costs only time.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::thread::disable_transparent_huge_pages(false);
+    }
 }

@@ -11,5 +11,6 @@ use tribunal::ExitOnFailure;
 static ALLOCATOR: ExitOnFailure<heap::Heap> = ExitOnFailure(heap::Heap);
 
 fn main() -> ExitCode {
+    heap::use_small_pages();
     tribunal::commands::main(tribunal::commands::Worlds::default())
 }

@@ -85,6 +85,9 @@ pub(super) fn collect_as_given(
     if output.message_format == MessageFormat::Human {
         tribunal_world::run::show_progress(progress::line);
     }
+    if let Some(first) = requests.first() {
+        crate::allocator::use_huge_pages_for(&first.subject.plan());
+    }
     let executed = execute(requests, options, world, &mut Collector { inner, results, output });
     // Runs that were interrupted have a summary all the same.
     results.exit().unwrap_or_else(|| {

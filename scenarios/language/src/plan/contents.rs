@@ -52,6 +52,11 @@ pub struct Branch {
 }
 
 impl Plan {
+    /// The number of replicas of its topics.
+    pub fn replicas(&self) -> u64 {
+        self.topics.iter().map(|topic| u64::from(topic.partitions) * u64::from(topic.replication)).sum()
+    }
+
     /// The text of the key `about`.
     pub fn description(&self) -> &str {
         &self.about

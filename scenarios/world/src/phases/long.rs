@@ -79,11 +79,6 @@ impl Run<'_> {
         may_be_brief && self.is_too_large_for_all_files()
     }
 
-    /// The number of replicas of the plan's topics.
-    pub(super) fn replicas(&self) -> u64 {
-        self.plan.topics.iter().map(|topic| u64::from(topic.partitions) * u64::from(topic.replication)).sum()
-    }
-
     /// The time from the workload's zero to its planned end, or to the early end of the run.
     pub(super) fn planned_length(&self) -> Span {
         self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration))
@@ -96,7 +91,7 @@ impl Run<'_> {
         let by_pace = (self.size() as f64 * growth) as u64;
         let records = Load::of(self.plan).between(Span::ZERO, self.plan.duration).records as u64;
         let by_records = records.saturating_mul(OBSERVATIONS_OF_A_RECORD);
-        self.replicas() > MOST_REPLICAS_WITH_ALL_FILES || by_pace.max(by_records) > MOST_WITH_ALL_FILES
+        self.plan.replicas() > MOST_REPLICAS_WITH_ALL_FILES || by_pace.max(by_records) > MOST_WITH_ALL_FILES
     }
 
     /// Gives the writer what the run has recorded since the part before.

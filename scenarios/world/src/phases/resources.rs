@@ -96,7 +96,7 @@ impl Run<'_> {
         let is_brief =
             if self.output.has_spilled { self.output.operations.is_some() } else { self.gets_brief_folder(folder) };
         if is_brief {
-            let needed = BRIEF_FOLDER + BRIEF_FOLDER_PER_REPLICA * self.replicas();
+            let needed = BRIEF_FOLDER + BRIEF_FOLDER_PER_REPLICA * self.plan.replicas();
             return DiskSpace { needed, free: free_space(folder.path()) };
         }
         let written = size_of_all_files(self.size());
