@@ -52,10 +52,16 @@ struct Template<T> {
 }
 
 impl<T> Template<T> {
+    #[inline]
     fn map<'t, U>(&'t self, convert: impl Fn(&'t T) -> U) -> Template<U> {
         let Template { prefix, notation, middle, fill, suffix } = self;
-        let [prefix, middle, suffix] = [prefix, middle, suffix].map(convert);
-        Template { prefix, notation: *notation, middle, fill: *fill, suffix }
+        Template {
+            prefix: convert(prefix),
+            notation: *notation,
+            middle: convert(middle),
+            fill: *fill,
+            suffix: convert(suffix),
+        }
     }
 }
 
