@@ -3,6 +3,7 @@
 //! The scripts in `assets/page` were written for this project.
 
 mod answer;
+mod availability;
 mod cursor;
 mod cycle;
 mod drill;
