@@ -11,14 +11,12 @@ use super::passes::{MARGIN, cut_at, divide_rates};
 /// The times that a plan may keep before its first fault, the shortest first. Clients need a moment to connect and to join.
 const LEAD_TIMES: [Span; 3] = [Span::from_secs(1), Span::from_secs(5), Span::from_secs(30)];
 
-/// Applies the steps, those that save most first, for as long as the run is large.
+/// Applies the steps, those that save most first.
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     type Step = fn(&mut Search<'_>) -> Result<(), RunError>;
     const STEPS: [Step; 7] = [other_topics, rates, time_after, faults, time_before, clients, workloads];
     for step in STEPS {
-        if search.is_large() {
-            step(search)?;
-        }
+        step(search)?;
     }
     Ok(())
 }
@@ -37,7 +35,7 @@ fn other_topics(search: &mut Search<'_>) -> Result<(), RunError> {
 /// Divides the rates of all producers by a hundred and by ten, as often as the failure stays.
 fn rates(search: &mut Search<'_>) -> Result<(), RunError> {
     for divisor in [100, 10] {
-        while search.is_large() && search.change(|plan| divide_rates(plan, divisor))? {}
+        while search.change(|plan| divide_rates(plan, divisor))? {}
     }
     Ok(())
 }

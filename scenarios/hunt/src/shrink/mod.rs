@@ -236,7 +236,7 @@ impl Search<'_> {
         };
         let trial = unless_interrupted(trial)?.flatten().unwrap_or_default();
         self.runs += 1;
-        self.events += trial.events;
+        self.events += cost(plan, &trial);
         Ok(trial)
     }
 
@@ -355,4 +355,15 @@ impl Size {
             brokers: u64::from(plan.cluster.brokers),
         }
     }
+}
+
+/// The cost of a run, in steps of machines. One step can start or read all replicas of a broker, so a run of a large cluster costs
+/// more than its own steps say.
+fn cost(plan: &Plan, trial: &Trial) -> u64 {
+    /// The number of usual steps that cost as much as starting and examining one replica.
+    const STEPS_OF_A_REPLICA: u64 = 30;
+
+    let replicas: u64 =
+        plan.topics.iter().map(|topic| u64::from(topic.partitions) * u64::from(topic.replication)).sum();
+    trial.events.max(replicas * STEPS_OF_A_REPLICA)
 }

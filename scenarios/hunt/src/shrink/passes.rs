@@ -10,10 +10,13 @@ use super::{SEEDS, Search, afresh, bulk, fault_subsets, few_partitions, merge, n
 
 /// Shrinks the best plan. A large run first loses partitions, load and time in big steps.
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
-    if search.is_large() && few_partitions::try_first(search, in_small_steps)? {
-        return Ok(());
+    if search.is_large() {
+        let is_done = few_partitions::try_first(search, in_small_steps)?;
+        if is_done {
+            return Ok(());
+        }
+        bulk::all(search)?;
     }
-    bulk::all(search)?;
     in_small_steps(search)
 }
 

@@ -10,6 +10,7 @@ use tribunal_model::PropertyKind;
 use tribunal_reports::Reruns;
 use tribunal_world::run::{EndsAt, How, RunError, World, judge, run_caught};
 
+use super::cost;
 use super::shrunk::Shrunk;
 
 /// The run is first divided into this many parts. Then the part with the greatest rise is halved, at most so often.
@@ -38,7 +39,7 @@ pub(super) fn measure(
     is_stopped: &dyn Fn() -> bool,
 ) -> Result<Vec<Reruns>, RunError> {
     let (plan, property) = (&shrunk.plan, shrunk.violation.property);
-    let events = run_caught(world, plan, &How { bugs, ..How::default() })?.events.max(1);
+    let events = cost(plan, &run_caught(world, plan, &How { bugs, ..How::default() })?).max(1);
     let seeds = (max_runs.min(MOST_EVENTS / events) / (2 * (PARTS + 1 + HALVINGS))).min(*SEEDS.end());
     let fails = |plan: &Plan| -> Result<u32, RunError> {
         let trial = run_caught(world, plan, &How { bugs, ends_at: EndsAt::Property(property), ..How::default() })?;
