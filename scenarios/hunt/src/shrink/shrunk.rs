@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_large_plan_shrinks_with_few_partitions_and_keeps_its_own() {
-        let text = "name = 'loss'\nduration = '10s'\ncluster = { fault_atlas = false }\n\
+        let text = "name = 'loss'\nduration = '10s'\ncluster = { defaults = 'short', fault_atlas = false }\n\
             topic = [{ name = 't', partitions = 60, replication = 3, min_insync = 2 }]\n\
             workload = [{ kind = 'producer', topic = 't', rate = '100/s', acks = 1 }]\n\
             fault = [{ at = '5s', partition = { isolate = 'leader:t/0' }, heal_after = '4s' }]\n\
