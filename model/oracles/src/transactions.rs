@@ -300,12 +300,15 @@ impl Transactions {
             self.follow(view, runtime, requests, tally);
         }
         for exchange in done {
-            if let Some(entity @ Entity::Transaction(id)) = &exchange.entity
-                && runtime.partitions().next().is_some()
-            {
-                let finding = check(view, exchange, id, requests.about(entity).count() == 1);
-                tally.record(view, Property::TransactionSpec, || About::Entity(entity.clone()), finding);
+            let Some(entity @ Entity::Transaction(id)) = &exchange.entity else { continue };
+            let coordinates_nothing = runtime.partitions().next().is_none();
+            if coordinates_nothing {
+                return;
             }
+            // Only then is the transaction's state the result of this request.
+            let is_only_request = requests.about(entity).count() == 1;
+            let finding = check(view, exchange, id, is_only_request);
+            tally.record(view, Property::TransactionSpec, || About::Entity(entity.clone()), finding);
         }
     }
 

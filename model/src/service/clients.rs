@@ -79,7 +79,10 @@ impl Open {
 
     /// Notes the outcome of a record. Returns its partition, if the record was open.
     fn end(&mut self, at: Time, id: u64) -> Option<TopicIdPartition> {
-        let Record { partition, bytes, .. } = self.records.get_mut(id.checked_sub(self.first)? as usize)?.take()?;
+        // The records before `first` have ended, and so has one whose slot is empty.
+        let index = id.checked_sub(self.first)?;
+        let slot = self.records.get_mut(index as usize)?;
+        let Record { partition, bytes, .. } = slot.take()?;
         self.bytes -= bytes;
         while self.records.front().is_some_and(Option::is_none) {
             self.records.pop_front();

@@ -197,16 +197,28 @@ impl<'p> Run<'p> {
         }
     }
 
+    /// Lets the checks look at the cluster, takes what was recorded out of memory, and ends the run if resources run out.
+    fn do_periodic_work(&mut self) {
+        self.look();
+        if self.output.window.is_some() {
+            self.drop_before_window();
+        } else {
+            self.spill();
+        }
+        self.watch_resources();
+    }
+
     /// Runs to `limit` and performs what is scheduled on the way.
     async fn run_to(&mut self, limit: Time) {
         loop {
             self.faults.serve_requests(self.served.plan.as_ref().unwrap_or(self.plan), &mut self.kernel);
             self.schedule_fired();
-            if self.consult_program() {
+            let has_program_ended_stage = self.consult_program();
+            if has_program_ended_stage {
                 return;
             }
             if self.processes().is_some() {
-                // The program may have let a request go on.
+                // The program has run as simulated processes just now, and may have let a held request go on.
                 self.faults.serve_requests(self.served.plan.as_ref().unwrap_or(self.plan), &mut self.kernel);
             }
             let due = self.faults.program.as_ref().and_then(|program| program.due());
@@ -215,13 +227,7 @@ impl<'p> Run<'p> {
                 Ran::Limit => {
                     if self.looks.next_look.is_some_and(|look| look <= until) {
                         self.looks.next_look = Some(until + LOOK);
-                        self.look();
-                        if self.output.window.is_some() {
-                            self.drop_before_window();
-                        } else {
-                            self.spill();
-                        }
-                        self.watch_resources();
+                        self.do_periodic_work();
                     }
                     if until >= limit || self.is_cut_short() {
                         return;

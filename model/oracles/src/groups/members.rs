@@ -57,6 +57,18 @@ impl Clock {
     }
 }
 
+/// Whether a request removes the member with this id and instance id: the member leaves, another one takes its instance id, or its
+/// group is full.
+fn is_removed_by(exchange: &Exchange, id: &Str, instance: Option<&Str>) -> bool {
+    if is_leaving(&exchange.request, id, instance) {
+        return true;
+    }
+    let Some((sender_id, sender_instance)) = sender(&exchange.request) else { return false };
+    let is_replaced = instance.is_some() && sender_instance == instance;
+    let is_refused = sender_id == id && exchange.error() == Some(E::GroupMaxSizeReached);
+    is_replaced || is_refused
+}
+
 /// The member id and instance id in a request.
 fn sender(request: &R) -> Option<(&Str, Option<&Str>)> {
     Some(match request {
@@ -177,19 +189,17 @@ impl Clocks {
         let Step { view, old, .. } = *step;
         let Some(clock) = self.members.get(id) else { return Ok(()) };
         let instance = old.instance_of(id);
-        let is_asked = step.fresh().any(|one| {
-            let is_displaced = sender(&one.request).is_some_and(|(own, of)| {
-                instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
-            });
-            is_displaced || is_leaving(&one.request, id, instance)
-        });
-        let is_due = |has_passed: &dyn Fn(Time, i32) -> bool| {
+        if step.fresh().any(|one| is_removed_by(one, id, instance)) {
+            return Ok(());
+        }
+        let has_timed_out = |has_passed: &dyn Fn(Time, i32) -> bool| {
             clock.is_silent(has_passed, old.waits(id)) || self.is_slow(old, id, clock, has_passed)
         };
+        let by_true_time = |since, millis| view.has_passed(since, millis);
+        // A broker whose clock was moved may fire a timer early.
+        let by_moved_clock = |since, millis| view.excuses_timer(Property::MembershipSpec, since, millis);
         require!(
-            is_asked
-                || is_due(&|since, millis| view.has_passed(since, millis))
-                || is_due(&|since, millis| view.excuses_timer(Property::MembershipSpec, since, millis)),
+            has_timed_out(&by_true_time) || has_timed_out(&by_moved_clock),
             "evicts member {id} without a cause, {} ms into a session of {} ms",
             view.at.since(clock.renewed.0).as_millis(),
             clock.renewed.1

@@ -10,30 +10,47 @@ use crate::figures::series::Latency;
 const SIZE: (u32, u32) = (240, 56);
 /// Every thumbnail has one logarithmic scale, from 1 ms to 100 s, so that rows can be compared.
 const DECADES: f64 = 5.0;
+const LOWEST_MS: f64 = 1.0;
 const SLICES: usize = 60;
 
+const SEND_COLOUR: u8 = 0;
+const DELIVERY_COLOUR: u8 = 1;
+const FAULT_COLOUR: u8 = 7;
+
+/// The SVG of a run's thumbnail, up to the time at which its faults were healed.
 pub(crate) fn thumbnail(data: &Data, latency: &Latency) -> Result<String, Failure> {
-    let (mut text, end_s) = (String::new(), data.run.healed_s.unwrap_or(data.run.end_s).max(1.0));
+    let end_s = data.run.healed_s.unwrap_or(data.run.end_s).max(1.0);
+    let mut text = String::new();
     {
         let root = SVGBackend::with_string(&mut text, SIZE).into_drawing_area();
         let mut chart = ChartBuilder::on(&root).margin(2).build_cartesian_2d(0.0..end_s, 0.0..DECADES)?;
         chart.draw_series(data.faults.iter().map(|fault| {
             let corners = [(fault.began_s, 0.0), (fault.ended_s.unwrap_or(fault.began_s), DECADES)];
-            Rectangle::new(corners, colour(7).mix(0.18).filled())
+            Rectangle::new(corners, colour(FAULT_COLOUR).mix(0.18).filled())
         }))?;
-        for (kind, index) in [(None, 1), (Some(Kind::Send), 0)] {
-            let mut slowest = [None::<f64>; SLICES];
-            for point in latency.raw.iter().filter(|point| point.kind == kind) {
-                let slice = &mut slowest[((point.time_s / end_s * SLICES as f64) as usize).min(SLICES - 1)];
-                *slice = Some(point.latency_ms.max(slice.unwrap_or(1.0)));
-            }
-            let point = |(slice, ms): (usize, &Option<f64>)| {
-                Some(((slice as f64 + 0.5) * end_s / SLICES as f64, (*ms)?.log10().min(DECADES)))
-            };
-            let points = slowest.iter().enumerate().filter_map(point);
-            chart.draw_series(LineSeries::new(points, colour(index).stroke_width(2)))?;
-        }
+        // A delivery has no kind. Sends are drawn last, so that they lie in front.
+        let deliveries = slowest_over_time(latency, None, end_s);
+        chart.draw_series(LineSeries::new(deliveries, colour(DELIVERY_COLOUR).stroke_width(2)))?;
+        let sends = slowest_over_time(latency, Some(Kind::Send), end_s);
+        chart.draw_series(LineSeries::new(sends, colour(SEND_COLOUR).stroke_width(2)))?;
         root.present()?;
     }
     Ok(text)
+}
+
+/// A point for each slice of time that has operations of this kind: its middle, and its greatest latency on the logarithmic scale.
+fn slowest_over_time(latency: &Latency, kind: Option<Kind>, end_s: f64) -> Vec<(f64, f64)> {
+    let mut slowest_ms = [None::<f64>; SLICES];
+    for point in latency.raw.iter().filter(|point| point.kind == kind) {
+        let slice = ((point.time_s / end_s * SLICES as f64) as usize).min(SLICES - 1);
+        let so_far = slowest_ms[slice].unwrap_or(LOWEST_MS);
+        slowest_ms[slice] = Some(point.latency_ms.max(so_far));
+    }
+    let mut points = Vec::new();
+    for (slice, latency_ms) in slowest_ms.into_iter().enumerate() {
+        let Some(latency_ms) = latency_ms else { continue };
+        let middle_s = (slice as f64 + 0.5) * end_s / SLICES as f64;
+        points.push((middle_s, latency_ms.log10().min(DECADES)));
+    }
+    points
 }

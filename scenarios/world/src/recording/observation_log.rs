@@ -86,10 +86,13 @@ impl ObservationLog {
         let trace_hash = trace.map_or(0, Trace::hash);
         let ending = Ending { trace, trace_hash, history, ends: &SortedMap::new(), waits: None };
         Spool::new(folder)?.add(contents, names, zero)?.finish(ending, names, zero)?;
-        self.series.write_changes(folder, Vec::new(), names, zero)?;
+        let network_cuts = Vec::new();
+        self.series.write_changes(folder, network_cuts, names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();
-        observations.explain(Case::all(violations, seen_at, &mut told));
+        // Each case borrows its entry of `told`, and `explain` writes the steps into that.
+        let cases = Case::all(violations, seen_at, &mut told);
+        observations.explain(cases);
         Ok(told)
     }
 }
