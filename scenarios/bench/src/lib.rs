@@ -9,7 +9,7 @@
 //! | the standard scenario, and idle brokers | `runs.rs`, `instructions.rs`, `standard.toml`, `idle.toml` |
 //! | the standard scenario in turmoil and madsim | `worlds.rs` |
 //! | the cost of an event in large clusters | `scale.rs` |
-//! | whole commands for large scenarios, beside another build, and their growth | `../scale/*.py` |
+//! | whole commands for large scenarios, beside another build, and their growth | `../scale/compare_builds.py`, `../scale/growth.py` |
 //! | consumer groups: rebalances, memory, the start of a coordinator | `groups.rs`, `rebalance.toml` |
 //! | the judge of histories with transactions | `history.rs` |
 //! | the checker | `check.rs` |

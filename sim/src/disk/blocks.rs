@@ -33,7 +33,7 @@ impl SharedBlocks {
     /// These bytes, in the memory of an equal block if a file has one.
     pub(super) fn share(&mut self, bytes: &[u8]) -> Bytes {
         self.forget_dropped();
-        let known = self.by_hash.entry(XxHash3_64::oneshot(&bytes)).or_default();
+        let known = self.by_hash.entry(XxHash3_64::oneshot(bytes)).or_default();
         let block = match known.upgrade() {
             Some(equal) if **equal == *bytes => equal,
             _ => Arc::new(bytes.to_vec()),

@@ -6,6 +6,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 use super::availability::Availability;
 use crate::figures::data::Data;
 use crate::figures::replicas::{IsrChange, LeaderStart};
+use crate::figures::totals::PartitionWrites;
 use crate::files::run::FaultRecord;
 
 /// An election within this time after a fault's beginning or end, in seconds, counts as its effect.
@@ -136,8 +137,8 @@ fn rows(data: &Data) -> Vec<RecoveryRow> {
 
 /// What ends the recoveries of partitions.
 struct Ends<'d> {
-    /// The time of the first acknowledgement after each start of a leader, by partition.
-    acknowledgements_s: SortedMap<&'d str, &'d [f64]>,
+    /// By partition.
+    writes: SortedMap<&'d str, &'d PartitionWrites>,
     /// By partition.
     isr: std::collections::BTreeMap<&'d str, Vec<&'d IsrChange>>,
     /// The replication factor of each topic.
@@ -148,9 +149,7 @@ impl<'d> Ends<'d> {
     fn of(data: &'d Data) -> Ends<'d> {
         let partitions = data.totals.labels.partitions.names().iter().zip(&data.totals.writes.partitions);
         Ends {
-            acknowledgements_s: partitions
-                .map(|(name, writes)| (&name[..], &writes.first_acknowledgements_s[..]))
-                .collect(),
+            writes: partitions.map(|(name, writes)| (&name[..], writes)).collect(),
             isr: data.replicas.isr_by_partition(),
             replication: data.run.topics.iter().map(|topic| (topic.name.as_str(), topic.replication)).collect(),
         }
@@ -158,8 +157,7 @@ impl<'d> Ends<'d> {
 
     /// The time of the first acknowledgement of a send to the partition since the start of this leader.
     fn first_acknowledgement(&self, start: &LeaderStart) -> Option<f64> {
-        let times_s = self.acknowledgements_s.get(start.partition.as_str())?;
-        times_s.iter().copied().find(|time_s| *time_s >= start.time_s)
+        self.writes.get(start.partition.as_str())?.first_acknowledgement_since(start.time_s)
     }
 
     /// The first time since the start of this leader at which every replica was in sync.

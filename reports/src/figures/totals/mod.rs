@@ -16,6 +16,7 @@ mod samples;
 mod writes;
 
 use std::collections::BTreeMap;
+pub(crate) use writes::PartitionWrites;
 
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,5 @@
 //! The sums of sends, and of the waits that the key figures count like a send.
 
-use std::collections::VecDeque;
-
 use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
@@ -32,11 +30,15 @@ pub(crate) struct Writes {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PartitionWrites {
     pub(crate) counts: Binned<SendCounts>,
-    /// The time of the first acknowledgement after each start of a leader, ascending.
-    pub(crate) first_acknowledgements_s: Vec<f64>,
-    /// The starts of leaders that no acknowledgement has followed yet, ascending.
-    #[serde(skip)]
-    leader_starts_s: VecDeque<f64>,
+    /// One for each start of a leader, in the order of time.
+    tenures: Vec<Tenure>,
+}
+
+/// The time from the start of a partition's leader to that of the next one.
+#[derive(Debug, Serialize, Deserialize)]
+struct Tenure {
+    start_s: f64,
+    first_acknowledgement_s: Option<f64>,
 }
 
 /// The writes of one client to one topic.
@@ -108,7 +110,7 @@ impl Writes {
 
     /// Notes that a partition may have a new leader. That must come before the sends that end later.
     pub(crate) fn note_leader_start(&mut self, partition: u32, time_s: f64) {
-        grown(&mut self.partitions, partition).leader_starts_s.push_back(time_s);
+        grown(&mut self.partitions, partition).tenures.push(Tenure { start_s: time_s, first_acknowledgement_s: None });
     }
 
     /// Takes a send, or a wait that counts like one.
@@ -209,10 +211,15 @@ impl Writes {
 impl PartitionWrites {
     /// Keeps the time of an acknowledgement if it is the first since a leader has started.
     fn note_acknowledgement(&mut self, time_s: f64) {
-        let earlier_starts = self.leader_starts_s.partition_point(|start_s| *start_s <= time_s);
-        if earlier_starts > 0 {
-            self.leader_starts_s.drain(..earlier_starts);
-            self.first_acknowledgements_s.push(time_s);
-        }
+        let begun = self.tenures.partition_point(|tenure| tenure.start_s <= time_s);
+        let Some(tenure) = self.tenures[..begun].last_mut() else { return };
+        let first_s = tenure.first_acknowledgement_s.get_or_insert(time_s);
+        *first_s = first_s.min(time_s);
+    }
+
+    /// The time of the first acknowledgement since a leader started at `start_s`.
+    pub(crate) fn first_acknowledgement_since(&self, start_s: f64) -> Option<f64> {
+        let mut times_s = self.tenures.iter().filter_map(|tenure| tenure.first_acknowledgement_s);
+        times_s.find(|time_s| *time_s >= start_s)
     }
 }

@@ -164,20 +164,28 @@ fn colour_of(outcome: Outcome) -> u8 {
     }
 }
 
+/// What the points of one layer of the latency chart have in common. Deliveries, which have no kind, sort last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LatencyLayer {
+    is_delivery: bool,
+    kind: Option<Kind>,
+    outcome: Outcome,
+}
+
 /// The chart with a point for each operation, and a layer for each kind and outcome.
 fn latency(data: &Data, series: &Series) -> Panel {
     const SHAPES: [Draw; 3] = [Draw::Circles, Draw::Triangles, Draw::Crosses];
-    // Deliveries, which have no kind, come last.
-    let mut points_by_layer: SortedMap<(bool, Option<Kind>, Outcome), Vec<(f64, f64)>> = SortedMap::new();
+    let mut points_by_layer: SortedMap<LatencyLayer, Vec<(f64, f64)>> = SortedMap::new();
     for point in &series.latency.raw {
         // The logarithmic axis cannot show a latency of zero.
         let at = (point.time_s, point.latency_ms.max(1e-3));
-        points_by_layer.entry((point.kind.is_none(), point.kind, point.outcome)).or_default().push(at);
+        let layer = LatencyLayer { is_delivery: point.kind.is_none(), kind: point.kind, outcome: point.outcome };
+        points_by_layer.entry(layer).or_default().push(at);
     }
     // The shape tells the kind of operation, and the colour its outcome.
     let mut shape_of_kind: SortedMap<Option<Kind>, Draw> = SortedMap::new();
     let mut layers = Vec::new();
-    for ((is_delivery, kind, outcome), points) in points_by_layer {
+    for (LatencyLayer { is_delivery, kind, outcome }, points) in points_by_layer {
         let next_shape = SHAPES[shape_of_kind.len() % SHAPES.len()];
         let draw = *shape_of_kind.entry(kind).or_insert(next_shape);
         let name = format!("{} {}", kind.map_or("delivery", Kind::name), outcome.name());
