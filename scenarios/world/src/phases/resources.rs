@@ -7,7 +7,7 @@ use tribunal_contract::Span;
 
 use super::Run;
 use crate::recording::background::Writer;
-use crate::recording::spool::size_of_all_files;
+use crate::recording::spool::{LONG_RUN, size_of_all_files};
 use crate::trial::cancel::cancellation;
 use crate::trial::forecast::{Needs, Sample};
 use crate::trial::monitor::{DiskSpace, Reading, refusal};
@@ -78,7 +78,13 @@ impl Run<'_> {
     fn reading(&self, at: Span) -> Reading {
         let tallies = &self.kernel.observer().tallies;
         let removals = tallies.reached.count(ObsKind::LogStartMoved) + tallies.reached.count(ObsKind::LogCleaned);
-        Reading { at, events: self.size(), operations: tallies.operations, has_removed: removals > 0 }
+        Reading {
+            at,
+            events: self.size(),
+            operations: tallies.operations,
+            has_removed: removals > 0,
+            keeps_all_events: self.size() <= LONG_RUN,
+        }
     }
 
     /// Tells the user what the whole run will need, when that is due. Returns why the run must end, if it cannot fit.

@@ -100,6 +100,8 @@ pub(crate) struct Reading {
     pub(crate) operations: u64,
     /// Whether any log has lost records to retention or compaction.
     pub(crate) has_removed: bool,
+    /// Whether the run may still keep all its events in memory. It then grows many times faster than it will later.
+    pub(crate) keeps_all_events: bool,
 }
 
 /// The disk space of a run's folder, in bytes.
@@ -165,7 +167,9 @@ impl Monitor {
     /// Takes in a sample of a run whose workload lasts until `end`. Returns the needs of the whole run, when they are due.
     pub(crate) fn forecast(&mut self, plan: &Plan, end: Span, reading: &Reading, now: Sample) -> Option<Needs> {
         let forecast = self.forecast.get_or_insert_with(|| Forecast::new(Load::of(plan), end));
-        forecast.add(now, reading.has_removed);
+        if !reading.keeps_all_events {
+            forecast.add(now, reading.has_removed);
+        }
         if now.wall < self.next_forecast || now.at >= end {
             return None;
         }
