@@ -89,7 +89,7 @@ fn original_failure(plan: &Plan, bugs: &[Bug], aim: Aim, world: &dyn World) -> R
     Ok(Some(failing))
 }
 
-/// The same as [`shrink_while`], for the failure that `aim` chooses.
+/// Shrinks a plan while it keeps the failure that `aim` chooses.
 ///
 /// # Errors
 /// If runs cannot be executed.
