@@ -1,4 +1,8 @@
-//! A 64-bit digest for hash chains over batches and for values. Not cryptographic; the same on every machine.
+//! A 64-bit digest for hash chains over batches and for values. It is not cryptographic, and is never stored.
+
+use std::hash::Hasher;
+
+use rustc_hash::FxHasher;
 
 const A: u64 = 0x9e37_79b9_7f4a_7c15;
 const B: u64 = 0xd6e8_feb8_6659_fd93;
@@ -12,17 +16,10 @@ pub(crate) fn mix(state: u64, word: u64) -> u64 {
 
 /// Folds bytes and their number into `state`.
 #[inline]
-pub(crate) fn bytes(mut state: u64, data: &[u8]) -> u64 {
-    let (words, rest) = data.as_chunks::<8>();
-    for word in words {
-        state = mix(state, u64::from_le_bytes(*word));
-    }
-    let tail = match data.last_chunk::<8>() {
-        // The last eight bytes, shifted so that bytes already folded in as a whole word drop out.
-        Some(last) => u64::from_le_bytes(*last).checked_shr(64 - 8 * rest.len() as u32).unwrap_or(0),
-        None => rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
-    };
-    mix(mix(state, tail), data.len() as u64)
+pub(crate) fn bytes(state: u64, data: &[u8]) -> u64 {
+    let mut hasher = FxHasher::default();
+    hasher.write(data);
+    mix(state, hasher.finish())
 }
 
 /// Folds bytes that may be absent; absent and empty differ.

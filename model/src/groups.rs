@@ -3,21 +3,20 @@
 mod abandoned;
 mod deliveries;
 mod ending;
-mod offset_set;
 mod processed;
 mod retention;
 
 use std::ops::Range;
 
 use tribunal_common::{ClientObs, GroupMember, METADATA_LOG, Obs, TopicIdPartition};
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time, prefetch};
 use tribunal_protocol::Str;
 
 use self::abandoned::Abandoned;
-use self::offset_set::OffsetSet;
 use self::processed::Processed;
 use self::retention::Retention;
 use crate::excuses::offsets::{Expiries, Rewinds, excuse_expiry};
+use crate::offset_set::OffsetSet;
 use crate::{Excused, Names, Property, Subject, Violation};
 
 pub use self::deliveries::Deliveries;
@@ -164,6 +163,14 @@ impl Groups {
     /// retry topic later still, and the run does not wait for that record.
     pub fn awaited(&mut self, ends: impl IntoIterator<Item = (TopicIdPartition, i64)>) {
         self.awaited = ends.into_iter().collect();
+    }
+
+    /// [Prefetches](prefetch) what an acknowledgement changes.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        if let Some(acknowledged) = self.acknowledged.get(&id) {
+            prefetch(acknowledged);
+        }
     }
 
     /// Takes in an observation. `auditor` is the client that reads everything at the end.

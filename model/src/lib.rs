@@ -24,7 +24,7 @@
 //! | the cluster serves again after it was healed, and its clients catch up | `progress.rs`, `recovery` |
 //! | the member ids of static members across coordinators | `static_members.rs` |
 //! | counts of observations, for `sometimes` | `reached.rs` |
-//! | what checks keep for each partition, and for each record | `partition_map.rs`, `packed.rs` |
+//! | what checks keep for each partition, and for each record | `partition_map.rs`, `packed.rs`, `offset_set.rs` |
 //! | conformance to the abstract model of KIP-320 | `refinement.rs` |
 //!
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
@@ -43,9 +43,9 @@ mod identities;
 mod invariants;
 pub mod libraries;
 mod listeners;
-mod lookup;
 mod names;
 mod objectives;
+mod offset_set;
 mod outboxes;
 mod packed;
 mod partition_map;

@@ -10,8 +10,8 @@ use tribunal_protocol::{ErrorCode, Str};
 
 use self::attempts::Attempts;
 use self::letters::Content;
-use crate::lookup::Lookup;
 use crate::{Case, Names, Property, Truth, Violation};
+use tribunal_contract::Lookup;
 
 /// The promise of the listeners of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

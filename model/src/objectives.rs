@@ -7,7 +7,7 @@ mod samples;
 mod waits;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time, prefetch};
 use tribunal_protocol::Str;
 
 use self::applications::Applications;
@@ -267,6 +267,16 @@ impl Objectives {
         self.applications.first_fault.get_or_insert(at);
         self.interrupted.extend(self.forming.iter().cloned());
         self.formed.extend(self.forming.drain(..).map(|group| (group, at)));
+    }
+
+    /// [Prefetches](prefetch) what is known of a partition.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        let Some(partition) = self.partitions.get(id) else { return };
+        prefetch(partition);
+        if let Some(reading) = partition.readers.values().next() {
+            prefetch(reading);
+        }
     }
 
     /// Takes an observation of a broker or of a workload's client.

@@ -10,8 +10,8 @@ use tribunal_common::{ClientObs, OutboxObs};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
 use crate::excuses::clients::Resend;
-use crate::lookup::Lookup;
 use crate::{Excused, Names, Property, Truth, Violation};
+use tribunal_contract::Lookup;
 
 /// The times in the table are whole milliseconds.
 const ROUNDING: Span = Span::from_millis(1);

@@ -14,6 +14,7 @@
 //! | comparisons of epochs that a measurement switches off | `guards.rs` |
 //! | rare paths that a hunt switches on | `rare.rs` |
 //! | paths on which the broker is safer than Kafka | `safer.rs` |
+//! | the place of each partition in a list | `partition_index.rs` |
 //! | how often a request may name the same thing | `repeats.rs` |
 //! | a broker's settings under Kafka's names | `config.rs`, `settings/table.rs` |
 //!
@@ -31,6 +32,7 @@ mod net;
 mod obs;
 mod obs_kind;
 mod outbox_obs;
+mod partition_index;
 mod rare;
 mod repeats;
 mod safer;
@@ -57,6 +59,7 @@ pub use obs::{
 };
 pub use obs_kind::ObsKind;
 pub use outbox_obs::OutboxObs;
+pub use partition_index::PartitionIndex;
 pub use rare::RarePath;
 pub use repeats::Repeats;
 pub use safer::{SaferPath, SaferPaths};

@@ -12,8 +12,9 @@
 //! | the effects that a machine may request: send, connect, timers, `choose`, `halt` | `effects.rs` |
 //! | files with a page cache, and the promise of a sync | `disk.rs` |
 //! | how a machine is compiled once for all worlds | `erased.rs` |
-//! | the maps and sets of private state | `sorted/mod.rs` |
+//! | the maps and sets of private state | `sorted/mod.rs`, `lookup.rs` |
 //! | state that is left out of equality | `derived.rs` |
+//! | the hint that memory is needed soon | `prefetch.rs` |
 //! | points in time and lengths of time | `time.rs` |
 //!
 //! It knows neither Kafka nor a simulator.
@@ -23,7 +24,9 @@ mod disk;
 mod effects;
 mod erased;
 mod event;
+mod lookup;
 mod machine;
+mod prefetch;
 pub mod sorted;
 mod time;
 
@@ -32,6 +35,8 @@ pub use disk::{Disk, DiskError, FileId, SyncOp};
 pub use effects::{Caller, Effects};
 pub use erased::{DynDisk, DynEffects};
 pub use event::{ConnId, Event, Lane, NodeId, TimerId};
+pub use lookup::Lookup;
 pub use machine::Machine;
+pub use prefetch::{PARTITIONS_FOR_PREFETCH, prefetch};
 pub use sorted::{IndexedMap, SharedCounts, SharedMap, SortedMap, SortedSet, StableSort};
 pub use time::{Span, Time};

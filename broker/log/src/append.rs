@@ -91,7 +91,7 @@ impl Log {
     /// is called for every batch once it is in the log.
     pub fn append_as_follower<D: Disk>(
         &mut self,
-        batches: Bytes,
+        mut batches: Bytes,
         disk: &mut D,
         mut on_batch: impl FnMut(&BatchHeader),
     ) -> Result<AppendInfo, LogError> {
@@ -117,7 +117,7 @@ impl Log {
         if info.batches == 0 {
             return Ok(info);
         }
-        let batches = batches.slice(..info.bytes);
+        batches.truncate(info.bytes);
         self.write(&batches, &info, disk)?;
         BatchHeaders::new(&batches).flatten().for_each(|(_, header)| on_batch(&header));
         Ok(info)

@@ -60,13 +60,13 @@ impl EpochCache {
         if epoch == NO_EPOCH {
             return None;
         }
+        if self.latest().is_some_and(|latest| latest.epoch == epoch) {
+            return Some((epoch, log_end));
+        }
         let above = self.entries.partition_point(|e| e.epoch <= epoch);
         let floor = above.checked_sub(1).map(|i| self.entries[i]);
-        match (floor, self.entries.get(above)) {
-            (Some(floor), None) if floor.epoch == epoch => Some((epoch, log_end)),
-            (_, None) => None,
-            (floor, Some(higher)) => Some((floor.map_or(epoch, |f| f.epoch), higher.start_offset)),
-        }
+        let higher = self.entries.get(above)?;
+        Some((floor.map_or(epoch, |floor| floor.epoch), higher.start_offset))
     }
 
     /// The leader epoch of the record at `offset`.

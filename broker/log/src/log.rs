@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use tribunal_common::SaferPaths;
-use tribunal_contract::{Derived, Disk, DiskError};
+use tribunal_contract::{Derived, Disk, DiskError, prefetch};
 
 use crate::clean::Cleaner;
 use crate::index::Indexes;
@@ -79,6 +79,34 @@ impl Log {
             indexes: Derived::default(),
             tail: Derived::default(),
         })
+    }
+
+    /// [Prefetches](prefetch) the start and end offsets, and what the last stable offset follows from.
+    #[inline]
+    pub fn prefetch_offsets(&self) {
+        prefetch(&self.start_offset);
+        prefetch(&self.end_offset);
+        prefetch(&self.producers);
+    }
+
+    /// [Prefetches](prefetch) what an append, or a read near the end, needs beside the log itself.
+    #[inline]
+    pub fn prefetch_end(&self) {
+        if let Some(segment) = self.segments.last() {
+            prefetch(segment);
+        }
+        if let Some(epoch) = self.epochs.entries().last() {
+            prefetch(epoch);
+        }
+        if let Some(batch) = self.tail.back() {
+            prefetch(batch);
+        }
+        if let Some(entry) = self.indexes.offsets.last() {
+            prefetch(entry);
+        }
+        if let Some((_, producer)) = self.producers.iter().next() {
+            prefetch(producer);
+        }
     }
 
     /// The paths that were safer than Kafka's, until the caller reports them.

@@ -48,6 +48,7 @@ impl Producers {
     }
 
     /// All producers, ordered by id.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = (i64, &ProducerEntry)> {
         self.entries.iter().map(|(&id, entry)| (id, entry))
     }

@@ -89,7 +89,8 @@ impl Log {
 
     /// Finds the range within the remembered tail, without reading.
     fn find_in_tail(&self, want: Want) -> Option<Slice> {
-        let first = self.tail.partition_point(|t| t.last_offset < want.from);
+        // Most reads are of the last batches.
+        let first = self.tail.iter().rposition(|batch| batch.last_offset < want.from).map_or(0, |last| last + 1);
         let position = self.tail.get(first)?.position;
         let mut len = 0;
         for batch in self.tail.range(first..) {

@@ -5,6 +5,8 @@ use core::str::FromStr;
 
 /// An id of 128 bits, written as 22 characters of URL-safe base64 without padding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+// The alignment of a `u128` would pad every message, observation and key that has an id.
+#[repr(Rust, packed(8))]
 pub struct Uuid(pub u128);
 
 /// The number of characters in the text of a [`Uuid`].

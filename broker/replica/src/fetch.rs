@@ -101,14 +101,14 @@ impl Replicas {
         let mut ready = request.max_wait_ms <= 0 || request.min_bytes <= 0 || is_full && request.topics.is_empty();
         let mut places = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
         for topic in &request.topics {
-            for wanted in &topic.partitions {
-                let at = self.find(topic, wanted, version);
-                places.push(at);
-                if let (Some(at), Fetcher::Follower { broker, broker_epoch }) = (at, fetcher) {
-                    self.learn(at, broker, broker_epoch, wanted, version, io);
-                }
-                ready = ready || self.has_news(at, fetcher, wanted, version, io.cfg.bugs);
+            places.extend(topic.partitions.iter().map(|wanted| self.find(topic, wanted, version)));
+        }
+        self.prefetch_positions(&places);
+        for (wanted, &at) in request.topics.iter().flat_map(|topic| &topic.partitions).zip(&places) {
+            if let (Some(at), Fetcher::Follower { broker, broker_epoch }) = (at, fetcher) {
+                self.learn(at, broker, broker_epoch, wanted, version, io);
             }
+            ready = ready || self.has_news(at, fetcher, wanted, version, io.cfg.bugs);
         }
         let leftover = self.is_leftover(conn);
         if ready || leftover {

@@ -213,6 +213,7 @@ impl Replicas {
     /// The state in which a session last asked for a partition.
     fn take_told(&mut self, leader: i32, id: TopicIdPartition) -> Option<Asked> {
         let at = *self.index.get(&id)?;
+        self.prefetch_replica(at);
         self.fetchers.get_mut(&leader)?.session.take(at)
     }
 

@@ -103,6 +103,9 @@ impl Replicas {
 
     /// Ends the session of a connection, and those of its lane that came before.
     pub(crate) fn close_sessions(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
+        if self.follower_sessions.is_empty() {
+            return;
+        }
         let lane = ConnId { attempt: 0, ..conn }..=conn;
         while let Some((&older, _)) = self.follower_sessions.range(lane.clone()).next() {
             self.close_session(older, io);
@@ -112,8 +115,9 @@ impl Replicas {
     /// Whether a newer connection of the same peer and lane fetches. Nobody then waits for an answer on this one.
     pub(crate) fn is_leftover(&self, conn: ConnId) -> bool {
         let newer = ConnId { attempt: conn.attempt.saturating_add(1), ..conn }..=ConnId { attempt: u32::MAX, ..conn };
-        self.follower_sessions.range(newer).next().is_some()
-            || self.parked_on_lane(conn).is_some_and(|parked| parked.attempt > conn.attempt)
+        let has_newer_session =
+            !self.follower_sessions.is_empty() && self.follower_sessions.range(newer).next().is_some();
+        has_newer_session || self.parked_on_lane(conn).is_some_and(|parked| parked.attempt > conn.attempt)
     }
 
     /// Ends the session of a connection, if it has one.
@@ -163,6 +167,7 @@ impl Replicas {
             self.follower_sessions.get(&conn).map_or_else(Vec::new, |session| session.news.iter().copied().collect());
         let mut ready = request.max_wait_ms <= 0 || !unknown.is_empty();
         for at in news {
+            self.prefetch_replica(at);
             let Some(wanted) = self.wanted(conn, at) else { continue };
             if let Fetcher::Follower { broker, broker_epoch } = fetcher {
                 self.learn(at, broker, broker_epoch, &wanted, version, io);

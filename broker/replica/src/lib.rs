@@ -20,6 +20,7 @@
 //! | DescribeProducers | `producers.rs` |
 //! | `flush.messages` and `flush.ms`; appends that wait for a stalled or slow disk | `flush.rs` |
 //! | compaction | `cleaning.rs` |
+//! | hints that a replica's memory is needed soon | `prefetch.rs` |
 //! | folders, checkpoints, clean shutdown | `folders.rs`, `checkpoints.rs`, `log_starts.rs` |
 //!
 //! It does not know how metadata is replicated, and knows of other brokers only what the metadata says.
@@ -51,6 +52,7 @@ mod offsets;
 mod parked_fetch;
 mod parked_view;
 mod partition;
+mod prefetch;
 mod produce;
 mod producers;
 mod replicas;

@@ -36,8 +36,7 @@ impl Replicas {
 
     /// The dense indexes of this broker's replicas of a topic, in the order of their partitions.
     fn replicas_of(&self, topic: Uuid) -> Vec<u32> {
-        let all = TopicIdPartition { topic, partition: i32::MIN }..=TopicIdPartition { topic, partition: i32::MAX };
-        self.index.range(all).map(|(_, at)| *at).collect()
+        self.index.of_topic(topic).collect()
     }
 
     /// Applies the committed state of a partition. A state older than the known one is ignored: the answer to

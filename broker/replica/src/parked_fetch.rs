@@ -72,6 +72,7 @@ impl Replicas {
     /// Checks a parked fetch again, and answers it if it is ready. Returns whether `conn` still has a waiting fetch.
     pub(crate) fn recheck_fetch(&mut self, conn: ConnId, io: &mut DynIo<'_>) -> bool {
         let Some(parked) = self.parked_fetches.get(&conn) else { return false };
+        self.prefetch_positions(&parked.places);
         let version = parked.version;
         let fetcher = Fetcher::of(&parked.request, version);
         let wanted = parked.request.topics.iter().flat_map(|topic| &topic.partitions);
@@ -130,6 +131,7 @@ impl Replicas {
         }
         let Some(conn) = self.parked_fetches.of_timer(index) else { return };
         let Some(parked) = self.parked_fetches.remove(&conn) else { return };
+        self.prefetch_positions(&parked.places);
         self.unwatch(&parked, conn);
         let response = self.build(&parked.request, &parked.places, parked.version, io);
         self.reply(conn, &parked, response, io);

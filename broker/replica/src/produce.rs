@@ -206,6 +206,7 @@ impl Replicas {
             return Err(ErrorCode::InvalidRequiredAcks.into());
         }
         let at = *self.index.get(&TopicIdPartition { topic, partition: index }).ok_or(not_here)?;
+        self.prefetch_replica(at);
         let settings = self.topics.get(&topic).ok_or(unknown)?;
         let partition = self.partitions[at as usize].as_mut().ok_or(unknown)?;
         if !matches!(partition.role, Role::Leader(_)) {

@@ -1,7 +1,7 @@
 //! All partition replicas of one broker.
 
 use tribunal_common::{
-    DynIo, FlushIntervals, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers,
+    DynIo, FlushIntervals, FlushPolicy, Fx, Io, Obs, PartitionIndex, TopicIdPartition, erase, planted, syncs, timers,
 };
 use tribunal_contract::{
     ConnId, Derived, Disk, DiskError, Effects, IndexedMap, SortedMap, SortedSet, Span, SyncOp, TimerId,
@@ -40,7 +40,7 @@ pub struct Replicas {
     /// The partitions by dense index, which names the partition in syncs. An index is never reused within an
     /// incarnation, so that the sync of a deleted partition is not taken for another's.
     pub(crate) partitions: Vec<Option<Partition>>,
-    pub(crate) index: IndexedMap<TopicIdPartition, u32>,
+    pub(crate) index: PartitionIndex,
     pub(crate) topics: IndexedMap<Uuid, TopicSettings>,
     /// Those of the topics that have had any.
     pub(crate) flush_intervals: SortedMap<Uuid, FlushIntervals>,
@@ -95,7 +95,7 @@ impl Replicas {
         let mut replicas = Replicas {
             me: io.cfg.node_id,
             partitions: Vec::new(),
-            index: IndexedMap::new(),
+            index: PartitionIndex::default(),
             topics: IndexedMap::new(),
             flush_intervals: SortedMap::new(),
             holds_writes: false,
@@ -144,6 +144,7 @@ impl Replicas {
     }
 
     /// The replica of a partition, if this broker has it.
+    #[inline]
     pub fn get(&self, id: TopicIdPartition) -> Option<&Partition> {
         self.index.get(&id).and_then(|&at| self.partitions[at as usize].as_ref())
     }

@@ -6,7 +6,7 @@ mod call;
 mod tests;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time, prefetch};
 use tribunal_model::{Names, Property, Subject, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Uuid};
 
@@ -87,6 +87,14 @@ impl CallChecks {
     /// Adds a topic, with whether brokers set its timestamps and whether they compact it.
     pub fn add_topic(&mut self, name: &str, log_append_time: bool, compacts: bool) {
         self.topics.entry(name.to_owned()).or_insert(Topic { log_append_time, compacts });
+    }
+
+    /// [Prefetches](prefetch) the newest record of a partition, with which a call is likely to be compared.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        if let Some(newest) = self.records.get(&id).and_then(|records| records.values().next_back()) {
+            prefetch(newest);
+        }
     }
 
     /// The client of a node.

@@ -174,6 +174,12 @@ impl Oracles {
         is_broker(conn.acceptor) && (!is_broker(conn.initiator) || api == ApiKey::AddPartitionsToTxn)
     }
 
+    /// [Prefetches](tribunal_contract::prefetch) what an append to a partition changes.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        self.producers.prefetch(id);
+    }
+
     /// A connection to a broker is up.
     pub fn connected(&mut self, conn: ConnId) {
         self.processes.get_mut(conn.acceptor.index()).into_iter().for_each(|process| process.open.connect(conn));

@@ -3,7 +3,7 @@
 mod written;
 
 use tribunal_common::{Obs, Sequence, TopicIdPartition};
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Time, prefetch};
 use tribunal_model::{Property, Seen, Truth};
 use tribunal_protocol::messages::ProduceResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody};
@@ -145,6 +145,15 @@ impl Producers {
 
     fn partition_mut(&mut self, id: TopicIdPartition) -> &mut Partition {
         self.partitions.entry(id).or_default()
+    }
+
+    #[inline]
+    pub(crate) fn prefetch(&self, id: TopicIdPartition) {
+        let Some(partition) = self.partitions.get(&id) else { return };
+        prefetch(partition);
+        if let Some(batches) = partition.written.values().next() {
+            prefetch(batches);
+        }
     }
 
     pub(crate) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {

@@ -6,9 +6,10 @@
 use std::ops::Range;
 
 use tribunal_common::{BatchMark, ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time, prefetch};
 
 use super::{Records, UncleanElection};
+use crate::offset_set::OffsetSet;
 use crate::packed::{Packed, TimedOffset};
 use crate::partition_map::PartitionMap;
 use crate::{Excuse, Names, Property, RunEvent, Seen, Truth, Violation};
@@ -58,20 +59,6 @@ struct Partition {
     cleaned: i64,
     /// The offsets that readers were reset to.
     resets: Vec<(Time, i64)>,
-}
-
-/// A set of offsets, as a bit for each in words of 64.
-#[derive(Clone, Debug, Default)]
-struct OffsetSet(SortedMap<i64, u64>);
-
-impl OffsetSet {
-    fn insert(&mut self, offset: i64) {
-        *self.0.entry(offset.div_euclid(64)).or_default() |= 1 << offset.rem_euclid(64);
-    }
-
-    fn contains(&self, offset: i64) -> bool {
-        self.0.get(&offset.div_euclid(64)).is_some_and(|word| word & 1 << offset.rem_euclid(64) != 0)
-    }
 }
 
 /// The records of one leader epoch.
@@ -229,6 +216,15 @@ impl Losses {
     pub(super) fn last_known_leaders(&self) -> Vec<TopicIdPartition> {
         let all = self.partitions.iter().flat_map(|(id, known)| known.permits.values().map(move |one| (id, *one)));
         all.filter(|(_, one)| one.is_of_last_known_leader()).map(|(id, _)| id).collect()
+    }
+
+    #[inline]
+    pub(super) fn prefetch(&self, id: TopicIdPartition) {
+        let Some(partition) = self.partitions.get(id) else { return };
+        prefetch(&partition.unclean);
+        if let Some(newest) = partition.written.values().next_back() {
+            prefetch(newest);
+        }
     }
 
     pub(super) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {

@@ -294,6 +294,14 @@ impl Excuses {
     }
 }
 
+impl Excuses {
+    /// [Prefetches](tribunal_contract::prefetch) what an append to a partition changes.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        self.losses.prefetch(id);
+    }
+}
+
 impl Check for Excuses {
     #[inline]
     fn observe(&mut self, seen: &Seen<'_>, _: &mut Findings) {

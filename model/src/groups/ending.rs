@@ -4,9 +4,9 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, Time};
 use tribunal_protocol::Str;
 
-use super::offset_set::OffsetSet;
 use super::processed::Repeat;
 use super::{Group, GroupPromise, Groups, records};
+use crate::offset_set::OffsetSet;
 use crate::{Excused, Names, Property, Subject, Truth, Violation};
 
 /// The partitions that have acknowledged records, by the name of their topic.

@@ -2,7 +2,7 @@
 
 use tribunal_contract::SortedMap;
 
-use super::offset_set::OffsetSet;
+use crate::offset_set::OffsetSet;
 
 /// The processed records of one partition. After a loss an offset has several records, which their leader epochs tell apart.
 #[derive(Clone, Debug, Default, Hash)]

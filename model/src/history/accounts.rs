@@ -201,14 +201,15 @@ impl Accounts {
             }
             let times = reading.polls[next..].iter().take_while(|poll| **poll == record).count();
             next += times;
+            // A poll with this offset and value may have been of another record, which `is_read` tells apart.
             if times == 0 || !ack.is_read {
-                let cause = reading.missed(analysis, ack, promises);
+                let cause = reading.cause_of_miss(analysis, ack, promises);
                 *account.missed.entry(cause).or_default() += 1;
                 self.note_missed(analysis, reading, ack, cause);
             } else if times == 1 {
                 account.once += 1;
             } else {
-                *account.repeated.entry(reading.repeated(ack.offset)).or_default() += 1;
+                *account.repeated.entry(reading.cause_of_repeat(ack.offset)).or_default() += 1;
             }
         }
         self.by_reader.entry(reading.reader).or_default().add(account);
@@ -284,7 +285,7 @@ fn is_deleted_with_topic(analysis: &Analysis, ack: &Ack) -> bool {
 
 impl Reading<'_> {
     /// Why the reader has polled the record at this offset again.
-    fn repeated(&self, offset: i64) -> &'static str {
+    fn cause_of_repeat(&self, offset: i64) -> &'static str {
         let last_jump = self.jumps.iter().rfind(|(position, ..)| *position <= offset);
         let is_reset = last_jump.is_some_and(|(.., is_reset)| *is_reset);
         if is_reset { "its position was reset" } else { "it resumed from an earlier offset" }
@@ -310,7 +311,7 @@ impl Reading<'_> {
         (analysis.is_strict() && is_wanted && !is_superseded).then_some(excuse)
     }
 
-    fn missed(&self, analysis: &Analysis, ack: &Ack, promises: &Promises) -> &'static str {
+    fn cause_of_miss(&self, analysis: &Analysis, ack: &Ack, promises: &Promises) -> &'static str {
         let (partition, offset) = (ack.partition, ack.offset);
         let next = self.polls.get(self.polls.partition_point(|poll| poll.0 < offset)).map(|poll| poll.0);
         let jump = self.jumps.iter().find(|jump| offset < jump.0 && next.is_none_or(|next| jump.0 <= next));

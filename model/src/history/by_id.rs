@@ -2,7 +2,7 @@
 
 use tribunal_contract::NodeId;
 
-use crate::lookup::Lookup;
+use tribunal_contract::Lookup;
 
 /// A producer that starts again uses its ids again, and its entries then replace those of its earlier process.
 pub(super) type ById<T> = Lookup<(NodeId, u64), T>;

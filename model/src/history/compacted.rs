@@ -14,7 +14,7 @@ use super::by_id::ById;
 use super::records::Uncommitted;
 use super::{Excerpt, Op, OpKind, PartitionRef, ValueRef};
 use crate::Names;
-use crate::lookup::Lookup;
+use tribunal_contract::Lookup;
 
 /// A record that a client knows of.
 #[derive(Clone, Copy, Debug)]

@@ -144,7 +144,9 @@ fn written_despite_failure(analysis: &Analysis, prober: NodeId) -> u64 {
         }
     }
     for read in analysis.reads.iter().filter(|read| read.value != ValueRef::NULL) {
-        failures.get_mut(&read.value).into_iter().for_each(|[_, copies]| *copies += 1);
+        if let Some([_, copies]) = failures.get_mut(&read.value) {
+            *copies += 1;
+        }
     }
     let written = failures.iter().filter_map(|(value, [failed, copies])| {
         let sends = analysis.sends(*value).filter(|sends| !sends.aborted)?;

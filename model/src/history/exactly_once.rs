@@ -13,8 +13,8 @@ use tribunal_protocol::Uuid;
 
 use super::analysis::Analysis;
 use super::{OpKind, PackedValue, PartitionRef, Promises, ValueRef};
-use crate::lookup::Lookup;
 use crate::{Case, Property, Subject, Violation};
+use tribunal_contract::Lookup;
 
 /// An application that writes a record for each record that it reads, in the same transaction as the offset.
 #[derive(Clone, Debug, PartialEq, Eq)]

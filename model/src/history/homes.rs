@@ -1,7 +1,7 @@
 //! The window in which each value has first appeared, in about five bytes for a generated value.
 
 use super::templates::PackedValue;
-use crate::lookup::Lookup;
+use tribunal_contract::Lookup;
 
 /// The number of consecutive values of a template that share a page.
 const PAGE: u32 = 16;

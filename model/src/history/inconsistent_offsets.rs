@@ -7,8 +7,8 @@ use tribunal_contract::Time;
 use super::analysis::Analysis;
 use super::cases::Cases;
 use super::{OpKind, Promises};
-use crate::lookup::Lookup;
 use crate::{Excused, Property, Violation};
+use tribunal_contract::Lookup;
 
 pub(super) fn check(
     analysis: &Analysis,

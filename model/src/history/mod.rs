@@ -231,6 +231,12 @@ impl History {
         }
     }
 
+    /// [Prefetches](tribunal_contract::prefetch) what an operation on a partition needs.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition) {
+        self.store.prefetch(id);
+    }
+
     /// Adds an observation that client `node` reported at `at`.
     pub fn record(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
         let Some(kind) = self.pack(obs) else { return };

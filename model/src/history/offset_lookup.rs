@@ -22,8 +22,8 @@ use super::cases::Cases;
 use super::records::ByPartition;
 use super::{Op, OpKind, PartitionRef, Promises};
 use crate::excuses::history::excuse_first_position;
-use crate::lookup::Lookup;
 use crate::{Case, Excused, Property, Violation};
+use tribunal_contract::Lookup;
 
 /// The position at which a consumer without committed offsets begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -43,7 +43,7 @@ pub enum OpKind<V = ValueRef> {
 }
 
 impl<V> OpKind<V> {
-    /// The same operation with other references to its partition, and to its key and then its value.
+    /// Replaces the reference to its partition, and then those to its key and its value.
     #[inline]
     pub(super) fn map<W>(
         self,

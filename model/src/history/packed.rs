@@ -110,9 +110,9 @@ fn read_entry(bytes: &[u8], position: &mut usize, previous: &mut Previous) -> En
     *position += HEADER_BYTES;
     let kind = header & ((1 << KIND_BITS) - 1);
     let fields = previous.of(kind);
-    let risen_by_one = header >> KIND_BITS & FIELD_MASK;
+    let risen_by_one = (header >> KIND_BITS) & FIELD_MASK;
     for (index, field) in fields.iter_mut().enumerate() {
-        *field = field.wrapping_add(u64::from(risen_by_one >> index & 1));
+        *field = field.wrapping_add(u64::from((risen_by_one >> index) & 1));
     }
     let mut with_difference = header >> (KIND_BITS + FIELDS);
     while with_difference != 0 {

@@ -44,6 +44,8 @@ pub(super) struct Parts<'h> {
     history: &'h History,
     /// In the order of their first partitions.
     pub(super) all: Vec<Part>,
+    /// The operations that follow the packed ones of each window.
+    unpacked: SortedMap<WindowRef, Vec<Entry>>,
     open_sends: SortedMap<WindowRef, Vec<OpenSend>>,
 }
 
@@ -59,12 +61,14 @@ impl<'h> Parts<'h> {
     }
 
     pub(super) fn whole(history: &'h History) -> Parts<'h> {
-        Parts { history, all: vec![Part::Whole], open_sends: SortedMap::new() }
+        Parts { history, all: vec![Part::Whole], unpacked: SortedMap::new(), open_sends: SortedMap::new() }
     }
 
     pub(super) fn divided(history: &'h History, promises: &Promises, names: &Names) -> Parts<'h> {
-        let mut parts = Parts { history, all: Vec::new(), open_sends: history.store.open_sends() };
-        let mut links = Links::new(&history.store);
+        let store = &history.store;
+        let mut parts =
+            Parts { history, all: Vec::new(), unpacked: store.unpacked_by_window(), open_sends: store.open_sends() };
+        let mut links = Links::new(store);
         links.link_shared_records(&parts.open_sends);
         links.link_namesakes(names);
         links.link_pipelines(promises);
@@ -102,7 +106,8 @@ impl<'h> Parts<'h> {
     /// The sends, outcomes and polls of a window.
     fn entries_of(&self, window: WindowRef) -> impl Iterator<Item = Entry> {
         let open = self.open_sends.get(&window).into_iter().flatten().map(|send| send.entry);
-        self.history.store.window(window).ops.iter().chain(open)
+        let unpacked = self.unpacked.get(&window).into_iter().flatten().copied();
+        self.history.store.window(window).ops.iter().chain(unpacked).chain(open)
     }
 
     pub(super) fn unpack(&self, part: &Part) -> Excerpt<'h> {

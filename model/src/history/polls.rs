@@ -9,8 +9,8 @@ use tribunal_contract::{NodeId, SortedSet, Time};
 
 use super::analysis::Analysis;
 use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
-use crate::lookup::Lookup;
 use crate::{Excused, Property, Violation};
+use tribunal_contract::Lookup;
 
 /// Two consecutive records that a consumer polled from a partition.
 #[derive(Clone, Debug)]

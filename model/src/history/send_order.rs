@@ -19,8 +19,8 @@ use super::records::FinalRead;
 use super::value_set::ValueSet;
 use super::{Op, OpKind, PackedValue, PartitionRef, Promises, ValueRef};
 use crate::excuses::Origin;
-use crate::lookup::Lookup;
 use crate::{Case, Excused, Property, RunEvent, Violation};
+use tribunal_contract::Lookup;
 
 /// A producer and its incarnation.
 type Source = (NodeId, u32);

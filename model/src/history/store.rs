@@ -3,8 +3,8 @@
 //! A window has the polls of its offsets, and the sends that were acknowledged at them. A send has no offset at first, so it
 //! waits for its outcome. The store notes each value that appears in two windows, because those cannot be judged apart.
 
-use tribunal_common::TopicIdPartition;
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet};
+use tribunal_common::{PartitionIndex, TopicIdPartition};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, prefetch};
 
 use super::by_id::ById;
 use super::homes::{Homes, WindowRef};
@@ -15,12 +15,17 @@ use super::templates::PackedValue;
 /// The number of offsets in a window. Unpacked and analysed, a window takes about two megabytes.
 pub(super) const WINDOW_OFFSETS: i64 = 2_048;
 
+/// The operations of windows are packed whenever there are so many. Those of a short run never are.
+const MOST_UNPACKED: usize = if cfg!(test) { 7 } else { 50_000 };
+
 /// The operations of a history.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Store {
     pub(super) partitions: Vec<StoredPartition>,
-    places: IndexedMap<TopicIdPartition, PartitionRef>,
+    places: PartitionIndex,
     pub(super) windows: Vec<Window>,
+    /// The newest operations of all windows, which follow the packed ones.
+    unpacked: Vec<(WindowRef, Entry)>,
     /// The beginnings and ends of the transactions of each client.
     pub(super) transactions: IndexedMap<NodeId, PackedOps>,
     /// The retries, which no validation reads.
@@ -40,6 +45,8 @@ pub(super) struct StoredPartition {
     pub(super) windows: SortedMap<i64, WindowRef>,
     /// The window with the highest offsets.
     last_window: WindowRef,
+    /// The first offset of that window.
+    last_first_offset: i64,
     /// The assignments and resets of its consumers.
     pub(super) positions: Vec<Entry>,
     /// Whether it has a null value, or one value in two windows.
@@ -49,7 +56,6 @@ pub(super) struct StoredPartition {
 #[derive(Clone, Debug)]
 pub(super) struct Window {
     pub(super) partition: PartitionRef,
-    first_offset: i64,
     pub(super) ops: PackedOps,
 }
 
@@ -65,18 +71,33 @@ impl Store {
     /// The index of a partition. Adds the partition if it is new.
     #[inline]
     pub(super) fn place(&mut self, id: TopicIdPartition) -> PartitionRef {
-        *self.places.entry(id).or_insert_with(|| {
-            let partition = PartitionRef(self.partitions.len() as u32);
-            let window = add_window(&mut self.windows, partition, 0);
-            self.partitions.push(StoredPartition {
-                id,
-                windows: SortedMap::from([(0, window)]),
-                last_window: window,
-                positions: Vec::new(),
-                has_shared_value: false,
-            });
-            partition
-        })
+        match self.places.get(&id) {
+            Some(&index) => PartitionRef(index),
+            None => self.add_partition(id),
+        }
+    }
+
+    #[cold]
+    fn add_partition(&mut self, id: TopicIdPartition) -> PartitionRef {
+        let partition = PartitionRef(self.partitions.len() as u32);
+        let window = add_window(&mut self.windows, partition);
+        self.places.insert(id, partition.0);
+        self.partitions.push(StoredPartition {
+            id,
+            windows: SortedMap::from([(0, window)]),
+            last_window: window,
+            last_first_offset: 0,
+            positions: Vec::new(),
+            has_shared_value: false,
+        });
+        partition
+    }
+
+    #[inline]
+    pub(super) fn prefetch(&self, id: TopicIdPartition) {
+        if let Some(&index) = self.places.get(&id) {
+            prefetch(self.partition(PartitionRef(index)));
+        }
     }
 
     pub(super) fn partition(&self, partition: PartitionRef) -> &StoredPartition {
@@ -98,7 +119,8 @@ impl Store {
             OpKind::Send { id, partition, value, .. } => {
                 // A producer that starts again uses its ids again, so the earlier send never gets an outcome.
                 if let Some(earlier) = self.open.insert((node, id), OpenSend { entry: *entry, partition, value }) {
-                    self.add_send(&earlier, self.window_without_offset(&earlier));
+                    let window = self.window_without_offset(&earlier);
+                    self.add_send(&earlier, self.window(window).partition, window);
                 }
             }
             OpKind::Acknowledged { id, .. } | OpKind::Failed { id, .. } => match self.open.remove(&(node, id)) {
@@ -107,7 +129,7 @@ impl Store {
             },
             OpKind::Polled { partition, offset, value, .. } => {
                 let window = self.window_at(partition, offset);
-                self.note_value(value, window);
+                self.note_value(value, partition, window);
                 self.push(window, entry);
             }
             OpKind::Assigned { partition, .. } | OpKind::Reset { partition, .. } => {
@@ -122,23 +144,49 @@ impl Store {
 
     /// Puts a send and its acknowledgement or failure into one window.
     fn add_outcome(&mut self, send: &OpenSend, outcome: &Entry) {
-        let window = match outcome.op.kind {
-            OpKind::Acknowledged { partition, offset: offset @ 0.., .. } => self.window_at(partition, offset),
-            OpKind::Acknowledged { partition, .. } => self.partition(partition).last_window,
-            _ => self.window_without_offset(send),
+        let (partition, window) = match outcome.op.kind {
+            OpKind::Acknowledged { partition, offset: offset @ 0.., .. } => {
+                (partition, self.window_at(partition, offset))
+            }
+            OpKind::Acknowledged { partition, .. } => (partition, self.partition(partition).last_window),
+            _ => {
+                let window = self.window_without_offset(send);
+                (self.window(window).partition, window)
+            }
         };
-        self.add_send(send, window);
+        self.add_send(send, partition, window);
         self.push(window, outcome);
     }
 
-    fn add_send(&mut self, send: &OpenSend, window: WindowRef) {
-        self.link(send.partition, self.window(window).partition);
-        self.note_value(send.value, window);
+    /// Puts a send into a window of `partition`.
+    fn add_send(&mut self, send: &OpenSend, partition: PartitionRef, window: WindowRef) {
+        self.link(send.partition, partition);
+        self.note_value(send.value, partition, window);
         self.push(window, &send.entry);
     }
 
     fn push(&mut self, window: WindowRef, entry: &Entry) {
-        self.windows[window.0 as usize].ops.push(entry);
+        self.unpacked.push((window, *entry));
+        if self.unpacked.len() == MOST_UNPACKED {
+            self.pack();
+        }
+    }
+
+    #[cold]
+    fn pack(&mut self) {
+        for (window, entry) in &self.unpacked {
+            self.windows[window.0 as usize].ops.push(entry);
+        }
+        self.unpacked.clear();
+    }
+
+    /// The operations that follow the packed ones of each window.
+    pub(super) fn unpacked_by_window(&self) -> SortedMap<WindowRef, Vec<Entry>> {
+        let mut by_window: SortedMap<WindowRef, Vec<Entry>> = SortedMap::new();
+        for (window, entry) in &self.unpacked {
+            by_window.entry(*window).or_default().push(*entry);
+        }
+        by_window
     }
 
     /// The window of an offset. Adds the window if it is new.
@@ -146,14 +194,13 @@ impl Store {
     fn window_at(&mut self, partition: PartitionRef, offset: i64) -> WindowRef {
         let first_offset = offset - offset.rem_euclid(WINDOW_OFFSETS);
         let stored = &mut self.partitions[partition.index()];
-        let last_first_offset = self.windows[stored.last_window.0 as usize].first_offset;
-        if first_offset == last_first_offset {
+        if first_offset == stored.last_first_offset {
             return stored.last_window;
         }
-        let add = || add_window(&mut self.windows, partition, first_offset);
-        let window = *stored.windows.entry(first_offset).or_insert_with(add);
-        if first_offset > last_first_offset {
+        let window = *stored.windows.entry(first_offset).or_insert_with(|| add_window(&mut self.windows, partition));
+        if first_offset > stored.last_first_offset {
             stored.last_window = window;
+            stored.last_first_offset = first_offset;
         }
         window
     }
@@ -163,10 +210,9 @@ impl Store {
         self.homes.get(send.value).unwrap_or(self.partition(send.partition).last_window)
     }
 
-    /// Notes that a window has a value, and ties the window to the one in which the value has appeared first.
+    /// Notes that a window of `partition` has a value, and ties the window to the one in which the value has appeared first.
     #[inline]
-    fn note_value(&mut self, value: PackedValue, window: WindowRef) {
-        let partition = self.window(window).partition;
+    fn note_value(&mut self, value: PackedValue, partition: PartitionRef, window: WindowRef) {
         // The null value identifies no record, so it ties no partitions together.
         if value == PackedValue::NULL {
             self.partitions[partition.index()].has_shared_value = true;
@@ -199,15 +245,19 @@ impl Store {
     pub(super) fn entries(&self) -> Vec<Entry> {
         let of_windows = self.windows.iter().map(|window| &window.ops);
         let lists = of_windows.chain(self.transactions.values()).chain([&self.retries, &self.strays]);
-        let mut entries = Vec::with_capacity(lists.clone().map(PackedOps::len).sum());
+        let positions = self.partitions.iter().flat_map(|partition| &partition.positions);
+        let packed: usize = lists.clone().map(PackedOps::len).sum();
+        let mut entries =
+            Vec::with_capacity(packed + self.unpacked.len() + positions.clone().count() + self.open.len());
         lists.for_each(|list| entries.extend(list.iter()));
-        entries.extend(self.partitions.iter().flat_map(|partition| &partition.positions));
+        entries.extend(self.unpacked.iter().map(|(_, entry)| entry));
+        entries.extend(positions);
         entries.extend(self.open.values().map(|send| send.entry));
         entries
     }
 }
 
-fn add_window(windows: &mut Vec<Window>, partition: PartitionRef, first_offset: i64) -> WindowRef {
-    windows.push(Window { partition, first_offset, ops: PackedOps::default() });
+fn add_window(windows: &mut Vec<Window>, partition: PartitionRef) -> WindowRef {
+    windows.push(Window { partition, ops: PackedOps::default() });
     WindowRef(windows.len() as u32 - 1)
 }

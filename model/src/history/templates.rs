@@ -3,19 +3,19 @@
 //! Workloads generate values such as `p1-1907.....`, which differ only in their number. So all values of a producer share one
 //! template, and a history keeps no bytes for a single one. Any other value becomes a template of its own, so nothing is lost.
 
-use std::hash::BuildHasher;
+use std::hash::Hasher;
 use std::ops::Range;
 
 use bytes::Bytes;
 use hashbrown::HashTable;
-use rustc_hash::FxBuildHasher;
+use rustc_hash::FxHasher;
 
 /// The most decimal digits that always fit into a `u32`.
 const MAX_DIGITS: usize = 9;
 /// A shorter run of one byte is not taken for padding.
 const MIN_PADDING: usize = 4;
 /// The bytes that are compared at once in the search for the ends of the padding.
-const STRIDE: usize = 16;
+const WORD: usize = size_of::<u64>();
 
 /// A key or a value of a history. Two of them are equal exactly if their bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,7 +33,7 @@ impl PackedValue {
 }
 
 /// How a value shows its number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Notation {
     Absent,
     BigEndian,
@@ -41,7 +41,7 @@ enum Notation {
 }
 
 /// A value without its number and its padding: `prefix`, the number, `middle`, the padding, `suffix`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug)]
 struct Template<T> {
     prefix: T,
     notation: Notation,
@@ -51,17 +51,33 @@ struct Template<T> {
     suffix: T,
 }
 
-impl<T> Template<T> {
+impl<T: AsRef<[u8]>> Template<T> {
     #[inline]
-    fn map<'t, U>(&'t self, convert: impl Fn(&'t T) -> U) -> Template<U> {
-        let Template { prefix, notation, middle, fill, suffix } = self;
-        Template {
-            prefix: convert(prefix),
-            notation: *notation,
-            middle: convert(middle),
-            fill: *fill,
-            suffix: convert(suffix),
+    fn texts(&self) -> [&[u8]; 3] {
+        [self.prefix.as_ref(), self.middle.as_ref(), self.suffix.as_ref()]
+    }
+
+    #[inline]
+    fn hash(&self) -> u64 {
+        let mut hasher = FxHasher::default();
+        for text in self.texts() {
+            if !text.is_empty() {
+                hasher.write(text);
+            }
         }
+        hasher.finish()
+    }
+
+    #[inline]
+    fn equals(&self, other: &Template<&[u8]>) -> bool {
+        // Most texts are empty, and a call of `memcmp` costs more than the test for that.
+        let is_same = |own: &[u8], other: &[u8]| own.len() == other.len() && (own.is_empty() || own == other);
+        let [prefix, middle, suffix] = self.texts();
+        self.notation == other.notation
+            && self.fill == other.fill
+            && is_same(prefix, other.prefix)
+            && is_same(middle, other.middle)
+            && is_same(suffix, other.suffix)
     }
 }
 
@@ -90,16 +106,15 @@ impl Templates {
 
     #[inline]
     fn index_of(&self, template: Template<&[u8]>) -> Option<u32> {
-        let is_same = |index: &u32| self.all[*index as usize].map(|part| &part[..]) == template;
-        self.indices.find(FxBuildHasher.hash_one(template), is_same).copied()
+        self.indices.find(template.hash(), |index| self.all[*index as usize].equals(&template)).copied()
     }
 
     #[cold]
     fn add(&mut self, template: Template<&[u8]>) -> u32 {
         let index = self.all.len() as u32;
-        self.all.push(template.map(|part| Box::from(*part)));
-        let hash_of = |index: &u32| FxBuildHasher.hash_one(self.all[*index as usize].map(|part| &part[..]));
-        self.indices.insert_unique(hash_of(&index), index, hash_of);
+        let [prefix, middle, suffix] = template.texts().map(Box::from);
+        self.all.push(Template { prefix, notation: template.notation, middle, fill: template.fill, suffix });
+        self.indices.insert_unique(template.hash(), index, |index| self.all[*index as usize].hash());
         index
     }
 
@@ -157,17 +172,31 @@ fn padding_of(value: &[u8]) -> Range<usize> {
 }
 
 /// How often `fill` repeats at the start of `bytes`.
+#[inline]
 fn count_at_start(bytes: &[u8], fill: u8) -> usize {
-    let (strides, _) = bytes.as_chunks::<STRIDE>();
-    let in_strides = STRIDE * strides.iter().take_while(|stride| **stride == [fill; STRIDE]).count();
-    in_strides + bytes[in_strides..].iter().take_while(|byte| **byte == fill).count()
+    let mut rest = bytes;
+    while let Some((word, after_word)) = rest.split_first_chunk::<WORD>()
+        && *word == [fill; WORD]
+    {
+        rest = after_word;
+    }
+    // The last word overlaps what is counted already, and saves looking at the remaining bytes one by one.
+    if rest.len() < WORD && bytes.last_chunk() == Some(&[fill; WORD]) {
+        return bytes.len();
+    }
+    bytes.len() - rest.len() + rest.iter().take_while(|byte| **byte == fill).count()
 }
 
 /// How often `fill` repeats at the end of `bytes`.
+#[inline]
 fn count_at_end(bytes: &[u8], fill: u8) -> usize {
-    let (_, strides) = bytes.as_rchunks::<STRIDE>();
-    let in_strides = STRIDE * strides.iter().rev().take_while(|stride| **stride == [fill; STRIDE]).count();
-    in_strides + bytes[..bytes.len() - in_strides].iter().rev().take_while(|byte| **byte == fill).count()
+    let mut rest = bytes;
+    while let Some((before_word, word)) = rest.split_last_chunk::<WORD>()
+        && *word == [fill; WORD]
+    {
+        rest = before_word;
+    }
+    bytes.len() - rest.len() + rest.iter().rev().take_while(|byte| **byte == fill).count()
 }
 
 /// A number within a value.
@@ -186,12 +215,18 @@ fn number_of(head: &[u8]) -> Number {
     let Some(last) = head.iter().rposition(u8::is_ascii_digit) else {
         return Number { notation: Notation::Absent, value: 0, place: head.len()..head.len() };
     };
-    let digits = head[..=last].iter().rev().take(MAX_DIGITS).take_while(|byte| byte.is_ascii_digit()).count();
-    let first = last + 1 - digits;
+    let (mut value, mut weight) = (0, 1);
     // A number is printed without leading zeros, so these belong to the template.
-    let zeros = head[first..last].iter().take_while(|digit| **digit == b'0').count();
-    let place = first + zeros..last + 1;
-    let value = head[place.clone()].iter().fold(0, |value, digit| value * 10 + u32::from(digit - b'0'));
+    let mut first = last;
+    for index in ((last + 1).saturating_sub(MAX_DIGITS)..last + 1).rev() {
+        let Some(digit) = char::from(head[index]).to_digit(10) else { break };
+        if digit > 0 {
+            first = index;
+        }
+        value += digit * weight;
+        weight *= 10;
+    }
+    let place = first..last + 1;
     Number { notation: Notation::Decimal, value, place }
 }
 

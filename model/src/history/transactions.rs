@@ -25,8 +25,8 @@ use tribunal_contract::{IndexedMap, NodeId, SortedSet, Time};
 use super::analysis::Analysis;
 use super::records::ByPartition;
 use super::{Op, OpKind, PartitionRef, Promises};
-use crate::lookup::Lookup;
 use crate::{CycleStep, Property, Violation};
+use tribunal_contract::Lookup;
 
 /// An offset that a transaction has written or read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::templates::{PackedValue, Templates};
-use crate::lookup::Lookup;
+use tribunal_contract::Lookup;
 
 /// Index of a key or value of an excerpt. Two references are equal exactly if the bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

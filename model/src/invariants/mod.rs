@@ -80,6 +80,14 @@ impl Invariants {
         }
     }
 
+    /// [Prefetches](tribunal_contract::prefetch) what a poll of a partition is compared with.
+    #[inline]
+    pub fn prefetch_reads(&self, id: TopicIdPartition) {
+        if let Some(index) = self.truth.index_of(id) {
+            self.reads.prefetch(index);
+        }
+    }
+
     /// Reports a promise the first time it breaks on a partition.
     #[cold]
     fn first(&mut self, violation: Box<Violation>) -> Verdict {

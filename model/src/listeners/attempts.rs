@@ -5,8 +5,8 @@ use tribunal_contract::{IndexedMap, NodeId, Span, Time};
 use tribunal_protocol::Str;
 
 use super::{IsExcused, ListenerPromise, Place};
-use crate::lookup::Lookup;
 use crate::{Names, Property, Violation};
+use tribunal_contract::Lookup;
 
 /// The header that says when a record of a retry topic is due has whole milliseconds.
 const ROUNDING: Span = Span::from_millis(1);

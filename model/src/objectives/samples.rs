@@ -96,7 +96,10 @@ impl SendTimes {
         if let Some(at) = self.late.get(&offset) {
             return Some(*at);
         }
-        let next = self.ascending.first_after(|sent| sent.offset < offset)?;
+        // A reader that keeps up asks for the last record, or for one that is not acknowledged yet.
+        let last = self.ascending.last()?;
+        let next =
+            if last.offset <= offset { last } else { self.ascending.first_after(|sent| sent.offset < offset)? };
         (next.offset == offset).then_some(next.at)
     }
 }

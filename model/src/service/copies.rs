@@ -31,7 +31,7 @@ pub(super) struct Commit {
 struct Setting {
     min_insync: u32,
     /// The highest log end when the setting was last raised. Earlier records needed fewer copies.
-    raised_at: i64,
+    end_when_raised: i64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -70,19 +70,20 @@ impl Copies {
         }
     }
 
-    /// Notes the setting of a commit. Returns the number of replicas that must have had its last record, or 0 if that is not judged.
+    /// Notes the `min.insync.replicas` under which a commit was made. Returns the number of replicas that must have had its last record, or 0 if that is not judged.
     #[inline]
     fn needed_copies(&mut self, commit: Commit, partition: &Partition) -> usize {
         let min_insync = commit.min_insync;
-        let setting = self.settings.get_or_insert_with(partition.id, || Setting { min_insync, raised_at: 0 });
+        let setting = self.settings.get_or_insert_with(partition.id, || Setting { min_insync, end_when_raised: 0 });
         if setting.min_insync < min_insync {
-            setting.raised_at = partition.replicas().map(|(node, _)| partition.longest(node)).fold(0, i64::max);
+            setting.end_when_raised = partition.replicas().map(|(node, _)| partition.longest(node)).fold(0, i64::max);
         }
         setting.min_insync = min_insync;
-        if commit.end <= setting.raised_at || min_insync <= 1 {
+        let was_written_under_lower_setting = commit.end <= setting.end_when_raised;
+        if was_written_under_lower_setting || min_insync <= 1 {
             return 0;
         }
-        // A leader may not know yet that a reassignment has added replicas.
+        // A leader may not know yet that a reassignment has added replicas, so the fewest that it has ever had count.
         partition.fewest_replicas.min(min_insync as usize)
     }
 

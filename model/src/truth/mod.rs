@@ -20,11 +20,10 @@ mod sequences;
 
 use std::sync::Arc;
 
-use tribunal_common::{METADATA_LOG, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_common::{METADATA_LOG, PartitionIndex, PartitionState, TopicIdPartition};
+use tribunal_contract::{NodeId, PARTITIONS_FOR_PREFETCH, SortedMap, SortedSet, Time, prefetch};
 use tribunal_protocol::Uuid;
 
-use crate::partition_map::PartitionIndex;
 use crate::{Entity, ExcuseUses, Names, Property, Violation};
 
 pub(crate) use changes::Version;
@@ -106,26 +105,45 @@ impl Truth {
     /// The index of a partition that is about to change. A new partition is added.
     #[inline]
     pub(crate) fn index(&mut self, id: TopicIdPartition) -> usize {
-        let index = self.ids.get(id).unwrap_or_else(|| self.add(id));
+        let index = self.index_of(id).unwrap_or_else(|| self.add(id));
         self.changes.note(index);
         index
     }
 
     #[cold]
     fn add(&mut self, id: TopicIdPartition) -> usize {
+        let index = self.partitions.len();
         self.partitions.push(Partition::new(id));
-        Arc::make_mut(&mut self.ids).add(id)
+        Arc::make_mut(&mut self.ids).insert(id, index as u32);
+        index
     }
 
     /// The index of a partition, if it is known.
     #[inline]
     pub(crate) fn index_of(&self, id: TopicIdPartition) -> Option<usize> {
-        self.ids.get(id)
+        Some(*self.ids.get(&id)? as usize)
     }
 
     #[inline]
     fn get(&self, id: TopicIdPartition) -> Option<&Partition> {
-        self.partitions.get(self.ids.get(id)?)
+        self.partitions.get(self.index_of(id)?)
+    }
+
+    /// Whether there are so many partitions that it pays to [prefetch] what the checks keep of one.
+    #[inline]
+    pub fn is_large(&self) -> bool {
+        self.partitions.len() >= PARTITIONS_FOR_PREFETCH
+    }
+
+    /// [Prefetches](prefetch) a partition and its replica on `node`.
+    #[inline]
+    pub fn prefetch(&self, id: TopicIdPartition, node: NodeId) {
+        let Some(partition) = self.get(id) else { return };
+        prefetch(partition);
+        prefetch(partition.isr());
+        if let Some(replica) = partition.replica(node) {
+            prefetch(replica);
+        }
     }
 
     pub(crate) fn node(&self, node: NodeId) -> Option<&Node> {
@@ -188,7 +206,8 @@ impl Truth {
 
     /// Every known partition except the metadata log, in order.
     pub fn partitions(&self) -> impl Iterator<Item = TopicIdPartition> + '_ {
-        self.ids.iter().filter(|(_, p)| *p != QUORUM && !self.partitions[*p].removed).map(|(id, _)| id)
+        let is_followed = |index: usize| index != QUORUM && !self.partitions[index].removed;
+        self.ids.iter().filter(move |(_, index)| is_followed(**index as usize)).map(|(id, _)| *id)
     }
 
     /// Whether a partition's topic is deleted or unknown. Its replicas are not followed then.
@@ -343,6 +362,6 @@ impl Truth {
     }
 
     pub(crate) fn topic_partitions(&self, topic: Uuid) -> impl Iterator<Item = usize> {
-        self.ids.of_topic(topic)
+        self.ids.of_topic(topic).map(|index| index as usize)
     }
 }

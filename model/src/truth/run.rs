@@ -39,7 +39,7 @@ pub(super) struct Run<B> {
 }
 
 impl<B: Deref<Target = [Batch]>> Run<B> {
-    /// The same run, with its batches in another kind of container.
+    /// A copy or a view of this run, with its batches in the container `C`.
     #[inline]
     pub(super) fn convert<'a, C: From<&'a [Batch]>>(&'a self) -> Run<C> {
         Run { base: self.base, end: self.end, digest: self.digest, epoch: self.epoch, batches: C::from(&self.batches) }

@@ -40,7 +40,7 @@ impl Past {
     }
 
     fn write(&mut self, node: u32, partition: TopicIdPartition, offset: i64) {
-        self.write_value(node, partition, offset, format!("{}@{offset}", partition.topic.0));
+        self.write_value(node, partition, offset, format!("{}@{offset}", { partition.topic.0 }));
     }
 
     fn write_value(&mut self, node: u32, partition: TopicIdPartition, offset: i64, value: String) {
@@ -51,7 +51,7 @@ impl Past {
     }
 
     fn read(&mut self, node: u32, partition: TopicIdPartition, offset: i64) {
-        let value = format!("{}@{offset}", partition.topic.0);
+        let value = format!("{}@{offset}", { partition.topic.0 });
         self.read_value(node, partition, offset, value);
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, Span, prefetch};
 use tribunal_protocol::messages::fetch_response::PartitionData;
 use tribunal_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsResponse};
 use tribunal_protocol::messages::metadata_response::MetadataResponse;
@@ -82,6 +82,7 @@ impl Consumer {
         if self.has_session(node) {
             return self.session_answered(node, response, io);
         }
+        queries.iter().filter_map(|query| self.partitions.get(query.source as usize)).for_each(prefetch);
         let mut queries = VecDeque::from(queries);
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_error() {

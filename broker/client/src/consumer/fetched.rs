@@ -43,8 +43,10 @@ impl Fetched {
     pub(crate) fn start(&mut self, bytes: Bytes, aborted: Vec<AbortedTransaction>) {
         self.clear();
         self.rest = bytes;
-        self.aborted = aborted.iter().map(|one| (one.first_offset, one.producer_id)).collect();
-        self.aborted.make_contiguous().sort_unstable();
+        if !aborted.is_empty() {
+            self.aborted.extend(aborted.iter().map(|one| (one.first_offset, one.producer_id)));
+            self.aborted.make_contiguous().sort_unstable();
+        }
     }
 
     /// The meaning of the timestamp of the last record.

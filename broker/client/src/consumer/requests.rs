@@ -17,6 +17,9 @@ use crate::{SeekTo, versions};
 /// The maximum number of requests in flight to one broker on the lane for lookups.
 const MAX_LOOKUPS: usize = 5;
 
+/// A request gets room for so many partitions at first.
+const USUAL_QUERIES: usize = 16;
+
 /// The longest wait of a fetch while a partition is paused. Once that is resumed, it waits for the fetch to return.
 const WAIT_DURING_PAUSE: Span = Span::from_millis(100);
 
@@ -144,7 +147,7 @@ impl Consumer {
 
     /// Sends one request for all listed partitions that need the same kind of request to the same broker.
     fn send_to(&mut self, kind: Kind, node: NodeId, io: &mut DynClientIo<'_>) {
-        let mut queries = Vec::new();
+        let mut queries = Vec::with_capacity(self.todo.len().min(USUAL_QUERIES));
         for _ in 0..self.todo.len() {
             let Some(source) = self.todo.pop_front() else { break };
             match self.prepare(source, io) {
@@ -197,11 +200,11 @@ impl Consumer {
             };
             match topics.iter_mut().find(|topic| topic.topic_id == query.topic) {
                 Some(topic) => topic.partitions.push(partition),
-                None => topics.push(FetchTopic {
-                    topic_id: query.topic,
-                    partitions: vec![partition],
-                    ..FetchTopic::default()
-                }),
+                None => {
+                    let mut partitions = Vec::with_capacity(queries.len().min(USUAL_QUERIES));
+                    partitions.push(partition);
+                    topics.push(FetchTopic { topic_id: query.topic, partitions, ..FetchTopic::default() });
+                }
             }
         }
         let wait = if self.paused > 0 { self.config.max_wait.min(WAIT_DURING_PAUSE) } else { self.config.max_wait };

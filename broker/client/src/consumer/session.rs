@@ -49,6 +49,9 @@ impl Consumer {
 
     /// Fetches again in the sessions in which no position has moved.
     pub(super) fn continue_sessions(&mut self, io: &mut DynClientIo<'_>) {
+        if self.sessions.is_empty() {
+            return;
+        }
         let idle = self.sessions.iter().filter(|(_, session)| session.is_open() && !session.is_asked);
         for node in idle.map(|(node, _)| *node).collect::<Vec<_>>() {
             if !self.holds_of(node) && self.fetches.ready(io.fx, node, 1) {

@@ -13,14 +13,14 @@ pub(super) struct Examined {
     pub(super) leaders: Vec<NodeId>,
     /// Whether one of them has no leader.
     pub(super) lacks_leader: bool,
-    /// The leader of the last one that has a leader.
-    pub(super) last_leader: Option<NodeId>,
+    /// The leader that was last found to take no request.
+    pub(super) busy_leader: Option<NodeId>,
 }
 
 impl Examined {
     /// Notes that a partition waits for this broker.
     pub(super) fn waits_for(&mut self, leader: NodeId) {
-        self.last_leader = Some(leader);
+        self.busy_leader = Some(leader);
         if !self.leaders.contains(&leader) {
             self.leaders.push(leader);
         }

@@ -48,11 +48,12 @@ impl Producer {
         None
     }
 
-    /// Examines the listed partition that follows the `examined` ones. Returns its leader if its batch can be sent now. Otherwise the
-    /// partition joins the examined ones, or leaves the list if it has nothing to send.
+    /// Examines the listed partition that follows the `examined` ones, and returns its leader if its batch can be sent now.
+    /// The partition leaves the list if it is found to have nothing to send, and else joins the examined ones.
     fn examine(&mut self, slot: u32, examined: &mut Examined, io: &mut DynClientIo<'_>) -> Option<NodeId> {
         let leader = self.metadata.slot(slot).leader;
-        if leader.is_some() && leader == examined.last_leader {
+        let is_leader_known_to_be_busy = leader.is_some() && leader == examined.busy_leader;
+        if is_leader_known_to_be_busy {
             examined.len += 1;
             return None;
         }
@@ -63,14 +64,19 @@ impl Producer {
             return None;
         }
         examined.len += 1;
-        match leader {
-            Some(leader) if self.takes_request(leader, io) => return Some(leader),
-            Some(leader) if self.ready.len() > MANY_READY => examined.waits_for(leader),
-            Some(_) => examined.last_leader = None,
-            None => {
-                examined.lacks_leader = true;
-                self.refresh.want();
-            }
+        let Some(leader) = leader else {
+            examined.lacks_leader = true;
+            self.refresh.want();
+            return None;
+        };
+        if self.takes_request(leader, io) {
+            return Some(leader);
+        }
+        if self.ready.len() > MANY_READY {
+            examined.waits_for(leader);
+        } else {
+            // In a short list it costs little to look at every partition.
+            examined.busy_leader = None;
         }
         None
     }

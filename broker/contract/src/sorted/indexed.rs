@@ -2,17 +2,17 @@
 
 use std::borrow::Borrow;
 use std::fmt;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut, Index};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
-use rustc_hash::FxBuildHasher;
+use rustc_hash::FxHasher;
 
 use super::iter::{IntoIter, Iter, IterMut};
 use super::map::{CHUNK, Entry, FEW, Place, SortedMap};
 
-/// The slots for each entry. Two keys that share a slot displace each other, and are then searched for.
-const SLOTS_PER_ENTRY: usize = 8;
+/// The pairs of slots for each entry. More than two keys that share a pair displace each other, and are then searched for.
+const PAIRS_PER_ENTRY: usize = 4;
 
 /// A [`SortedMap`] that remembers where it has last found each key, in a table by the key's hash.
 ///
@@ -21,7 +21,7 @@ const SLOTS_PER_ENTRY: usize = 8;
 pub struct IndexedMap<K, V> {
     map: SortedMap<K, V>,
     /// Empty while the map is small. The slots are atomic because a lookup takes `&self`, and the model checker shares states.
-    places: Box<[AtomicU32]>,
+    places: Box<[[AtomicU32; 2]]>,
 }
 
 impl<K, V> IndexedMap<K, V> {
@@ -29,31 +29,41 @@ impl<K, V> IndexedMap<K, V> {
         Self::from(SortedMap::new())
     }
 
-    /// The place of a key, or else where it belongs.
+    /// The place of a key.
     #[inline]
-    fn find<Q: Ord + Hash + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    fn place_of<Q: Ord + Hash + ?Sized>(&self, key: &Q) -> Option<Place>
     where
         K: Borrow<Q>,
     {
-        if self.places.is_empty() {
-            return self.map.find(key);
-        }
-        let slot = &self.places[FxBuildHasher.hash_one(key) as usize & (self.places.len() - 1)];
-        let position = slot.load(Relaxed) as usize;
-        let remembered = (position / CHUNK, position % CHUNK);
-        if self.map.at(remembered).is_some_and(|(there, _)| there.borrow() == key) {
-            return Ok(remembered);
-        }
-        let (chunk, index) = self.map.search(key)?;
-        slot.store((chunk * CHUNK + index) as u32, Relaxed);
-        Ok((chunk, index))
+        if self.places.is_empty() { self.map.place_of(key) } else { self.look_up(key) }
     }
 
-    /// Gives the map a larger table, if it has outgrown the present one.
-    #[inline]
-    fn grow_table(&mut self) {
-        if self.map.len() > FEW && self.map.len() * SLOTS_PER_ENTRY / 2 > self.places.len() {
-            self.places = empty_table(self.map.len());
+    /// The place of a key in a map that has a table. The table remembers it, if it has not done so before.
+    #[inline(never)]
+    fn look_up<Q: Ord + Hash + ?Sized>(&self, key: &Q) -> Option<Place>
+    where
+        K: Borrow<Q>,
+    {
+        let mut hasher = FxHasher::default();
+        key.hash(&mut hasher);
+        let [newer, older] = &self.places[hasher.finish() as usize & (self.places.len() - 1)];
+        for slot in [newer, older] {
+            let position = slot.load(Relaxed) as usize;
+            let remembered = (position / CHUNK, position % CHUNK);
+            if self.map.at(remembered).is_some_and(|(there, _)| there.borrow() == key) {
+                return Some(remembered);
+            }
+        }
+        let (chunk, index) = self.map.search(key).ok()?;
+        older.store(newer.load(Relaxed), Relaxed);
+        newer.store((chunk * CHUNK + index) as u32, Relaxed);
+        Some((chunk, index))
+    }
+
+    /// Gives the map a larger table, if so many entries would outgrow the present one.
+    fn grow_table(&mut self, entries: usize) {
+        if entries > FEW && entries * PAIRS_PER_ENTRY / 2 > self.places.len() {
+            self.places = empty_table(entries);
         }
     }
 
@@ -62,7 +72,10 @@ impl<K, V> IndexedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (key, value) = self.map.at(self.find(key).ok()?)?;
+        if self.places.is_empty() {
+            return self.map.get_key_value(key);
+        }
+        let (key, value) = self.map.at(self.look_up(key)?)?;
         Some((key, value))
     }
 
@@ -79,7 +92,10 @@ impl<K, V> IndexedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let place = self.find(key).ok()?;
+        if self.places.is_empty() {
+            return self.map.get_mut(key);
+        }
+        let place = self.look_up(key)?;
         Some(self.map.value_mut(place))
     }
 
@@ -88,7 +104,7 @@ impl<K, V> IndexedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).is_ok()
+        self.place_of(key).is_some()
     }
 
     pub fn clear(&mut self) {
@@ -99,9 +115,16 @@ impl<K, V> IndexedMap<K, V> {
 impl<K: Ord + Hash, V> IndexedMap<K, V> {
     #[inline]
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        self.grow_table();
-        let found = self.find(&key);
-        self.map.entry_at(key, found)
+        match self.place_of(&key) {
+            Some(place) => self.map.entry_at(key, Ok(place)),
+            None => self.vacant_entry(key),
+        }
+    }
+
+    #[inline(never)]
+    fn vacant_entry(&mut self, key: K) -> Entry<'_, K, V> {
+        self.grow_table(self.map.len() + 1);
+        self.map.entry(key)
     }
 
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
@@ -110,9 +133,9 @@ impl<K: Ord + Hash, V> IndexedMap<K, V> {
 }
 
 /// The table for a map with so many entries. Its length is a power of two, or zero if the map is small enough to scan.
-fn empty_table(entries: usize) -> Box<[AtomicU32]> {
-    let slots = if entries > FEW { (entries * SLOTS_PER_ENTRY).next_power_of_two() } else { 0 };
-    (0..slots).map(|_| AtomicU32::new(0)).collect()
+fn empty_table(entries: usize) -> Box<[[AtomicU32; 2]]> {
+    let pairs = if entries > FEW { (entries * PAIRS_PER_ENTRY).next_power_of_two() } else { 0 };
+    (0..pairs).map(|_| Default::default()).collect()
 }
 
 impl<K, V> From<SortedMap<K, V>> for IndexedMap<K, V> {
@@ -178,7 +201,7 @@ impl<K: Borrow<Q>, Q: Ord + Hash + ?Sized, V> Index<&Q> for IndexedMap<K, V> {
 impl<K: Ord, V> Extend<(K, V)> for IndexedMap<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
         self.map.extend(entries);
-        self.grow_table();
+        self.grow_table(self.map.len());
     }
 }
 

@@ -32,6 +32,7 @@ pub struct Entry<'m, K, V> {
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
+    #[inline]
     pub fn or_insert_with(self, make: impl FnOnce() -> V) -> &'m mut V {
         let place = match self.found {
             Ok(place) => place,
@@ -101,13 +102,32 @@ impl<K, V> SortedMap<K, V> {
         &mut self.chunk_mut(chunk)[index].1
     }
 
+    /// Whether the entries are so few that they are searched one by one.
+    #[inline]
+    pub(super) fn has_few(&self) -> bool {
+        self.last.len() <= FEW && self.earlier.is_empty()
+    }
+
+    /// The place of a key. A test for equality costs less than the comparison with which [`SortedMap::find`] searches.
+    #[inline]
+    pub(super) fn place_of<Q: Ord + ?Sized>(&self, key: &Q) -> Option<Place>
+    where
+        K: Borrow<Q>,
+    {
+        if !self.has_few() {
+            return self.search(key).ok();
+        }
+        let index = self.last.iter().position(|(known, _)| known.borrow() == key)?;
+        Some((0, index))
+    }
+
     /// The place of a key, or else where it belongs.
     #[inline]
     pub(super) fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
     where
         K: Borrow<Q>,
     {
-        if self.last.len() > FEW || !self.earlier.is_empty() {
+        if !self.has_few() {
             return self.search(key);
         }
         let mut index = 0;
@@ -205,9 +225,12 @@ impl<K, V> SortedMap<K, V> {
     }
 
     pub fn clear(&mut self) {
-        *self = Self::new();
+        self.earlier.clear();
+        self.last.clear();
+        self.len = 0;
     }
 
+    #[inline]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -215,26 +238,36 @@ impl<K, V> SortedMap<K, V> {
         Some(self.get_key_value(key)?.1)
     }
 
+    #[inline]
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
         K: Borrow<Q>,
     {
-        let (key, value) = self.at(self.find(key).ok()?)?;
+        let (key, value) = if self.has_few() {
+            self.last.iter().find(|(known, _)| known.borrow() == key)?
+        } else {
+            self.at(self.search(key).ok()?)?
+        };
         Some((key, value))
     }
 
+    #[inline]
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
-        Some(self.value_mut(self.find(key).ok()?))
+        if !self.has_few() {
+            return Some(self.value_mut(self.search(key).ok()?));
+        }
+        let (_, value) = self.last.iter_mut().find(|(known, _)| known.borrow() == key)?;
+        Some(value)
     }
 
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
-        self.find(key).is_ok()
+        self.place_of(key).is_some()
     }
 
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
@@ -248,7 +281,7 @@ impl<K, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        Some(self.remove_at(self.find(key).ok()?))
+        Some(self.remove_at(self.place_of(key)?))
     }
 
     pub fn first_key_value(&self) -> Option<(&K, &V)> {

@@ -164,6 +164,10 @@ impl Commit {
     fn new((topic, partition): &Place, producer: Option<i64>, offset: &Offset) -> Commit {
         Commit { partition: *partition, topic: topic.clone(), producer, value: value(offset) }
     }
+
+    fn without_transaction(place: &Place, offset: &Offset) -> Commit {
+        Commit::new(place, None, offset)
+    }
 }
 
 /// The offsets in a request that a coordinator stores.
@@ -322,14 +326,15 @@ fn requested_commits(step: &Step<'_>) -> SortedSet<Commit> {
     step.asked.iter().filter(may_act).flat_map(|one| commits(step.view, &one.request)).collect()
 }
 
-/// Checks that each committed offset that has moved is among those `written`, and that none is gone without a cause.
+/// Checks that each committed offset that has moved is among the newest commits, which are `written`, and that none is gone
+/// without a cause.
 fn check_committed(step: &Step<'_>, written: &SortedSet<Commit>) -> Finding {
     let Step { view, old, new, .. } = *step;
     for (place, before, after) in new.offset_changes(old) {
         let (topic, partition) = &place;
         match (before, after) {
             (_, Some(offset)) => require!(
-                written.contains(&Commit::new(&place, None, offset)),
+                written.contains(&Commit::without_transaction(&place, offset)),
                 "moves {topic}/{partition} to offset {}, which is not its newest commit",
                 offset.offset
             ),

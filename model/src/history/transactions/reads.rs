@@ -5,8 +5,8 @@
 
 use super::{Access, Analysis, PartitionRef, Transactions};
 use crate::history::cases::Cases;
-use crate::lookup::Lookup;
 use crate::{Property, Violation};
+use tribunal_contract::Lookup;
 
 /// A partition in which a reader has stopped before a record of a writer.
 #[derive(Clone, Copy)]

@@ -8,8 +8,8 @@
 
 use super::{Analysis, Op, OpKind, PartitionRef, Transaction, Transactions};
 use crate::history::cases::Cases;
-use crate::lookup::Lookup;
 use crate::{Property, Violation};
+use tribunal_contract::Lookup;
 
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();

@@ -4,7 +4,7 @@
 //! Offsets that were taken back by an unclean election, or by a loss that was already reported, are exempt: reads
 //! before and after may differ there. So are those that the replaced leader went on to commit, until it learned of the election.
 
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Time, prefetch};
 
 use crate::digest;
 use crate::invariants::Verdict;
@@ -56,6 +56,13 @@ impl Digests {
 }
 
 impl Reads {
+    #[inline]
+    pub(in crate::invariants) fn prefetch(&self, p: usize) {
+        if let Some(last) = self.partitions.get(p).and_then(|digests| digests.all.last()) {
+            prefetch(last);
+        }
+    }
+
     #[inline]
     #[allow(clippy::too_many_arguments)] // The fields of one observation.
     pub(in crate::invariants) fn check(

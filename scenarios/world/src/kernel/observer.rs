@@ -6,6 +6,7 @@ mod hooks;
 mod known_cluster;
 mod observations;
 mod parts;
+mod prefetch;
 mod produces;
 pub(crate) mod reported;
 mod steps;

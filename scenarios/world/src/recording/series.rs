@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, StableSort, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, StableSort, Time, prefetch};
 use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan};
 use tribunal_model::Names;
@@ -165,6 +165,14 @@ impl Series {
             }
         }
         self.observe_replica(at, node, id, obs);
+    }
+
+    /// [Prefetches](prefetch) the replicas of a partition.
+    #[inline]
+    pub(crate) fn prefetch(&self, id: TopicIdPartition) {
+        if let Some(partition) = self.partitions.get(&id) {
+            prefetch(partition.replicas.as_slice());
+        }
     }
 
     fn replica(&self, partition: TopicIdPartition, broker: NodeId) -> Option<&Replica> {

@@ -112,7 +112,9 @@ impl Runner<'_> {
         let admitted = self.admit(index, &plan)?;
         let mut simulated = self.simulate(&plan, admitted)?;
         if !self.will_be_reported(index, &plan, &simulated) {
-            simulated.folder.into_iter().for_each(RunFolder::discard);
+            if let Some(folder) = simulated.folder {
+                folder.discard();
+            }
             return Ok(None);
         }
         self.record_if_failed(index, &plan, &mut simulated);

@@ -21,6 +21,9 @@ impl Judge<Node> for Observer {
         if let Some(obs) = self.send_with_topic(node, obs) {
             return self.observe(at, node, &Report { obs, client: report.client });
         }
+        if self.checks.invariants.truth().is_large() {
+            self.prefetch(node, obs);
+        }
         // The client or process that properties speak of.
         let speaker = match report.client {
             None => node,

@@ -2,17 +2,19 @@
 
 use std::ops::Range;
 
+use smallvec::SmallVec;
+
 /// Offsets that mostly come in ascending order and without gaps, so that a whole partition takes a few ranges.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct OffsetSet {
+pub(crate) struct OffsetSet {
     /// They ascend, and neither overlap nor touch.
-    runs: Vec<Range<i64>>,
+    runs: SmallVec<[Range<i64>; 1]>,
 }
 
 impl OffsetSet {
     /// Adds an offset, and returns whether it is new.
     #[inline]
-    pub(super) fn insert(&mut self, offset: i64) -> bool {
+    pub(crate) fn insert(&mut self, offset: i64) -> bool {
         if let Some(last) = self.runs.last_mut()
             && last.end == offset
         {
@@ -38,13 +40,13 @@ impl OffsetSet {
         }
     }
 
-    pub(super) fn contains(&self, offset: i64) -> bool {
+    pub(crate) fn contains(&self, offset: i64) -> bool {
         let index = self.runs.partition_point(|run| run.end <= offset);
         self.runs.get(index).is_some_and(|run| run.start <= offset)
     }
 
     /// Removes every offset from `end` on.
-    pub(super) fn truncate(&mut self, end: i64) {
+    pub(crate) fn truncate(&mut self, end: i64) {
         self.runs.retain(|run| run.start < end);
         if let Some(last) = self.runs.last_mut() {
             last.end = last.end.min(end);
@@ -52,8 +54,8 @@ impl OffsetSet {
     }
 
     /// The offsets of this set that `other` lacks.
-    pub(super) fn without(&self, other: &OffsetSet) -> OffsetSet {
-        let mut runs = Vec::new();
+    pub(crate) fn without(&self, other: &OffsetSet) -> OffsetSet {
+        let mut runs = SmallVec::<[Range<i64>; 1]>::new();
         for run in &self.runs {
             let first = other.runs.partition_point(|removed| removed.end <= run.start);
             let mut start = run.start;
@@ -68,7 +70,7 @@ impl OffsetSet {
     }
 
     /// The offsets of this set that lie in `range`, in ascending order.
-    pub(super) fn within(&self, range: Range<i64>) -> impl Iterator<Item = i64> {
+    pub(crate) fn within(&self, range: Range<i64>) -> impl Iterator<Item = i64> {
         self.runs.iter().flat_map(move |run| run.start.max(range.start)..run.end.min(range.end))
     }
 }
