@@ -11,6 +11,8 @@ const MAX_INDEX: usize = 1 << 20;
 const NEVER: u64 = u64::MAX;
 
 #[derive(Clone, Debug)]
+// One cache line each.
+#[repr(align(64))]
 struct Timer {
     /// The time at which it fires, or `NEVER` while it is not set.
     deadline: u64,

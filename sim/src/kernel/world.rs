@@ -136,11 +136,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
             *answer = Some(msg);
             return;
         }
-        self.world.tracer.sent(self.world.now, self.node, conn, || (msg.label(), msg.wire_size()));
+        let size = self.world.tracer.sent(self.world.now, self.node, conn, || (msg.label(), msg.wire_size()));
         if let Some(external) = &mut self.world.external {
             return external.push(self.node, Command::Send(conn, msg));
         }
-        self.world.net.send(&mut self.world.queue, self.world.now, self.node, conn, msg);
+        self.world.net.send(&mut self.world.queue, self.world.now, self.node, conn, msg, size);
     }
 
     fn close(&mut self, conn: ConnId) {

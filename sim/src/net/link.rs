@@ -147,7 +147,6 @@ impl Links {
     }
 
     /// When a message has passed the queues of both machines, and the delay that they add to its latency.
-    #[cold]
     fn through_machines(&mut self, link: u32, conn: &ConnId, now: u64, size: usize) -> (u64, u64) {
         let (Some(machines), link) = (&self.machines, &self.links[link as usize]) else { return (now, 0) };
         let ([from, to], mut passed) = (link.ends.map(NodeId::index), now);

@@ -148,6 +148,9 @@ pub(crate) struct Net<M> {
     directions: Vec<Direction<M>>,
     /// The connections whose directions may be reused.
     free: Vec<u32>,
+    /// The place of a connection that has sent lately, by [`recent_entry`]. It saves the way through the links, and is verified
+    /// before it is used.
+    recent: Vec<u32>,
     events: Slab<NetEvent>,
     /// The nodes whose messages have already crossed the network as bytes.
     pub(crate) decoded: SortedSet<NodeId>,
@@ -165,6 +168,7 @@ impl<M: Wire> Net<M> {
             links,
             directions: Vec::new(),
             free: Vec::new(),
+            recent: vec![0; RECENT],
             events: Slab::new(),
             decoded: SortedSet::new(),
             faults_of_hosts: None,
@@ -180,13 +184,23 @@ impl<M: Wire> Net<M> {
         self.links.reseed(self.seed);
     }
 
-    /// Sends `msg` from `from` on `conn`. A connection that accepts no more items drops it.
+    /// Sends `msg` from `from` on `conn`. A connection that accepts no more items drops it. `size` is its length on the wire,
+    /// if the caller has worked that out already.
     #[inline]
-    pub(crate) fn send(&mut self, queue: &mut Queue, now: u64, from: NodeId, conn: ConnId, msg: M) {
-        if let Some(i) = self.outgoing(from, conn)
+    pub(crate) fn send(
+        &mut self,
+        queue: &mut Queue,
+        now: u64,
+        from: NodeId,
+        conn: ConnId,
+        msg: M,
+        size: Option<usize>,
+    ) {
+        if let Some(i) = self.outgoing_by_recent(from, conn)
             && !self.directions[i as usize].shut
         {
-            self.push(queue, now, i, Item::Msg(msg));
+            let arrival = self.arrival(now, i, || size.unwrap_or_else(|| msg.wire_size()));
+            self.enqueue(queue, arrival, i, Item::Msg(msg));
         }
     }
 
@@ -322,12 +336,22 @@ impl<M: Wire> Net<M> {
         }
     }
 
-    #[inline]
     fn push(&mut self, queue: &mut Queue, now: u64, i: u32, item: Item<M>) {
+        let arrival = self.arrival(now, i, || if let Item::Msg(msg) = &item { msg.wire_size() } else { 0 });
+        self.enqueue(queue, arrival, i, item);
+    }
+
+    /// The time at which an item of `size` bytes arrives, if direction `i` sends it now.
+    #[inline]
+    fn arrival(&mut self, now: u64, i: u32, size: impl Fn() -> usize) -> u64 {
+        let direction = &self.directions[i as usize];
+        self.links.arrival(direction.link, &direction.conn, now, size).max(direction.last_arrival)
+    }
+
+    /// Adds an item to direction `i`, and schedules its arrival.
+    #[inline]
+    fn enqueue(&mut self, queue: &mut Queue, arrival: u64, i: u32, item: Item<M>) {
         let direction = &mut self.directions[i as usize];
-        let size = |item: &Item<M>| if let Item::Msg(msg) = item { msg.wire_size() } else { 0 };
-        let arrival =
-            self.links.arrival(direction.link, &direction.conn, now, || size(&item)).max(direction.last_arrival);
         direction.last_arrival = arrival;
         direction.items.push_back(item);
         direction.tokens += 1;
@@ -343,8 +367,35 @@ impl<M: Wire> Net<M> {
     #[inline]
     fn outgoing(&self, from: NodeId, conn: ConnId) -> Option<u32> {
         let slot = self.links.find(conn)?;
-        Some(slot * 2 + u32::from(from != conn.initiator))
+        Some(direction_of(slot, from, conn))
     }
+
+    /// Like [`Net::outgoing`], but it may also give the direction of a retired connection, which is shut.
+    #[inline]
+    fn outgoing_by_recent(&mut self, from: NodeId, conn: ConnId) -> Option<u32> {
+        let slot = &mut self.recent[recent_entry(conn)];
+        let remembered = self.directions.get(direction_of(*slot, from, conn) as usize);
+        if remembered.is_none_or(|direction| direction.conn != conn) {
+            *slot = self.links.find(conn)?;
+        }
+        Some(direction_of(*slot, from, conn))
+    }
+}
+
+/// The direction in which `from` sends on the connection in `slot`.
+#[inline]
+fn direction_of(slot: u32, from: NodeId, conn: ConnId) -> u32 {
+    slot * 2 + u32::from(from != conn.initiator)
+}
+
+/// The length of [`Net::recent`].
+const RECENT: usize = 4_096;
+
+/// The entry of a connection in [`Net::recent`].
+#[inline]
+fn recent_entry(conn: ConnId) -> usize {
+    let ends = conn.initiator.index() * 17 + conn.acceptor.index();
+    (ends + 1_021 * usize::from(conn.lane.0)) % RECENT
 }
 
 fn cut_flags(cut: bool, back_cut: bool) -> u8 {

@@ -121,7 +121,7 @@ impl TraceEvent {
     /// Stands for the node of a fault that affects no particular node.
     pub const NO_NODE: NodeId = NodeId(u32::MAX);
 
-    #[inline]
+    #[inline(always)]
     fn words(&self) -> [u64; 4] {
         let conn_word = |conn: ConnId| u64::from(conn.initiator.0) << 32 | u64::from(conn.acceptor.0);
         let attempt_word = |conn: ConnId| u64::from(conn.attempt) << 8 | u64::from(conn.lane.0);
@@ -155,7 +155,7 @@ struct Rolling(u64);
 impl Rolling {
     const START: Rolling = Rolling(P2);
 
-    #[inline]
+    #[inline(always)]
     fn take(&mut self, event: &TraceEvent) {
         let [w0, w1, w2, w3] = event.words();
         let e = fold(w0 ^ P0, w1 ^ P1).wrapping_add(fold(w2 ^ P1, w3 ^ P2));
@@ -238,7 +238,8 @@ impl Tracer {
         }
     }
 
-    #[inline]
+    // Each caller has one kind, so that nothing is left of the matches.
+    #[inline(always)]
     pub(crate) fn emit(&mut self, at: u64, node: NodeId, kind: TraceKind) {
         let event = TraceEvent { at: Time(at), seq: self.seq, node, kind };
         self.seq += 1;
@@ -272,7 +273,7 @@ impl Tracer {
         &self.landmarks
     }
 
-    /// Notes a sent message while recording. `message` gives its label and its length.
+    /// Notes a sent message while recording, and then returns its length. `message` gives its label and its length.
     #[inline]
     pub(crate) fn sent(
         &mut self,
@@ -280,13 +281,13 @@ impl Tracer {
         node: NodeId,
         conn: ConnId,
         message: impl FnOnce() -> (&'static str, usize),
-    ) {
-        if let Some(record) = &mut self.record {
-            let (label, bytes) = message();
-            let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-            let kind = TraceKind::Sent { conn, label: record.label(label), bytes };
-            record.trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
-        }
+    ) -> Option<usize> {
+        let record = self.record.as_mut()?;
+        let (label, length) = message();
+        let kind =
+            TraceKind::Sent { conn, label: record.label(label), bytes: u32::try_from(length).unwrap_or(u32::MAX) };
+        record.trace.events.push(TraceEvent { at: Time(at), seq: self.seq, node, kind });
+        Some(length)
     }
 
     /// Notes a request for a sync while recording.
