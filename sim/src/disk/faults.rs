@@ -68,16 +68,15 @@ impl Faults {
         self.misdirected.is_some()
     }
 
-    /// Carries out a planned misdirection of `data`, just written to `file` at `position`: it reads as zeros there.
+    /// Whether the next write to `file` is to be misdirected.
     #[inline]
-    pub(super) fn direct(&mut self, data: &Bytes, file: u32, position: u64, files: &mut [Option<File>]) {
-        if self.misdirected.is_some_and(|(from, ..)| from == file) {
-            self.divert(data, file, position, files);
-        }
+    pub(super) fn misdirects(&self, file: u32) -> bool {
+        self.misdirected.is_some_and(|(from, ..)| from == file)
     }
 
+    /// Carries out a planned misdirection of `data`, just written to `file` at `position`: it reads as zeros there.
     #[cold]
-    fn divert(&mut self, data: &Bytes, file: u32, position: u64, files: &mut [Option<File>]) {
+    pub(super) fn divert(&mut self, data: &Bytes, file: u32, position: u64, files: &mut [Option<File>]) {
         let Some((_, to, target)) = self.misdirected.take() else { return };
         if let Some(to) = files[to as usize].as_mut() {
             let room = to.len().saturating_sub(target).min(data.len() as u64) as usize;

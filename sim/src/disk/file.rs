@@ -4,24 +4,13 @@ use bytes::{Bytes, BytesMut};
 use tribunal_contract::SortedMap;
 
 use super::blocks::{BLOCK, SharedBlocks};
+use super::chunk::{Chunk, Data};
 use super::later_writes::LaterWrites;
-use super::overwrite::{Overwrites, patched};
+use super::overwrite::Overwrites;
 use crate::Seed;
 
 /// The unit that the device writes atomically, in bytes.
 pub(super) const SECTOR: u64 = 512;
-
-#[derive(Clone, Debug)]
-struct Chunk {
-    start: u64,
-    data: Bytes,
-}
-
-impl Chunk {
-    fn end(&self) -> u64 {
-        self.start + self.data.len() as u64
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct File {
@@ -109,7 +98,7 @@ impl File {
                 later.add(self.overwrites.count(), start, data.clone());
             }
             self.len += data.len() as u64;
-            self.chunks.push(Chunk { start, data });
+            self.chunks.push(Chunk { start, data: Data::Plain(data) });
         }
         start
     }
@@ -175,8 +164,7 @@ impl File {
         for chunk in self.chunks[first..].iter_mut().take_while(|chunk| chunk.start < end) {
             let (from, to) = (position.max(chunk.start), end.min(chunk.end()));
             if from < to {
-                let new = &data[(from - position) as usize..(to - position) as usize];
-                chunk.data = patched(&chunk.data, (from - chunk.start) as usize, new);
+                chunk.patch(from, &data[(from - position) as usize..(to - position) as usize]);
             }
         }
     }
@@ -187,8 +175,8 @@ impl File {
         if let Some(chunk) = self.chunks[..after].last_mut()
             && position < chunk.end()
         {
-            let data = chunk.data.split_off((position - chunk.start) as usize);
-            self.chunks.insert(after, Chunk { start: position, data });
+            let later = chunk.split_off(position);
+            self.chunks.insert(after, later);
         }
     }
 
@@ -236,23 +224,16 @@ impl File {
         if position >= self.len || len == 0 {
             return Bytes::new();
         }
-        let len = (self.len - position).min(len as u64) as usize;
+        let end = position + (self.len - position).min(len as u64);
         let first = self.chunk_at(position);
-        let chunk = &self.chunks[first];
-        let offset = (position - chunk.start) as usize;
-        if offset + len <= chunk.data.len() {
-            return chunk.data.slice(offset..offset + len);
+        if end <= self.chunks[first].end() {
+            return self.chunks[first].read(position..end);
         }
-        let mut out = BytesMut::with_capacity(len);
-        out.extend_from_slice(&chunk.data[offset..]);
-        for chunk in &self.chunks[first + 1..] {
-            let rest = (len - out.len()).min(chunk.data.len());
-            out.extend_from_slice(&chunk.data[..rest]);
-            if out.len() == len {
-                break;
-            }
+        let mut out = Vec::with_capacity((end - position) as usize);
+        for chunk in self.chunks[first..].iter().take_while(|chunk| chunk.start < end) {
+            chunk.copy_to(&mut out, position..end);
         }
-        out.freeze()
+        out.into()
     }
 
     pub(super) fn truncate(&mut self, len: u64) {
@@ -268,7 +249,7 @@ impl File {
         self.rot.split_off(&len);
         self.chunks.truncate(self.chunks.partition_point(|chunk| chunk.start < len));
         if let Some(last) = self.chunks.last_mut() {
-            last.data.truncate((len - last.start) as usize);
+            last.truncate(len);
         }
         self.len = len;
         self.joined = self.joined.min(len - len % BLOCK);
@@ -286,7 +267,7 @@ impl File {
     fn chunks_up_to(&self, len: u64) -> Vec<Chunk> {
         let mut chunks = self.chunks[..self.chunks.partition_point(|chunk| chunk.start < len)].to_vec();
         if let Some(last) = chunks.last_mut() {
-            last.data.truncate((len - last.start) as usize);
+            last.truncate(len);
         }
         chunks
     }

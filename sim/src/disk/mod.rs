@@ -26,6 +26,7 @@
 //! The disk does not limit faults to those that the replication factor allows: the planner of faults does.
 
 pub(crate) mod blocks;
+mod chunk;
 mod device;
 pub(crate) mod faults;
 mod file;
@@ -249,10 +250,13 @@ impl Disk for NodeDisk {
             self.faults.has_been_full = true;
         }
         let written = data.len() as u64;
-        let position = self.file(file)?.append(data.clone());
         let index = self.index(file)?;
+        let misdirected = self.faults.misdirects(index).then(|| data.clone());
+        let position = self.file(file)?.append(data);
         self.dirty(index);
-        self.faults.direct(&data, index, position, &mut self.files);
+        if let Some(data) = misdirected {
+            self.faults.divert(&data, index, position, &mut self.files);
+        }
         self.used += written;
         if fits { Ok(position) } else { Err(DiskError::NoSpace) }
     }

@@ -11,6 +11,8 @@ const WITH_ENDING: f64 = 1.2;
 /// The usual memory for a record beside its value, in bytes, and its usual events. They serve until a run has measured its own.
 const USUAL_OVERHEAD: f64 = 250.0;
 const USUAL_EVENTS: f64 = 10.0;
+/// The share of a value that stays in memory. Values are mostly padding, which the simulated disks compress.
+const KEPT_OF_A_VALUE: f64 = 0.01;
 /// The number of samples from which growth is measured. The first half of them is left out, because a cluster grows faster while
 /// each partition gets its first record.
 const LEAST_SAMPLES: usize = 6;
@@ -78,7 +80,10 @@ impl Forecast {
 
         let until = self.end_of_growth(now.at);
         let growth = |from: Sample, to: Sample| to.memory.saturating_sub(from.memory) as f64;
-        let likely_growth = growth(first, now) * self.by_load(first, now, until);
+        let measured_growth = growth(first, now) * self.by_load(first, now, until);
+        // The allocator takes memory in large steps, so a few seconds may show no growth at all.
+        let planned_growth = weight(self.load.between(now.at, until));
+        let likely_growth = measured_growth.max(planned_growth);
         let least_growth_like = |from: Sample, to: Sample| {
             growth(from, to) * self.by_time(from, to, until).min(self.by_load(from, to, until))
         };
@@ -130,7 +135,7 @@ impl Forecast {
 
 /// The usual memory for some records, in bytes.
 fn weight(amount: Amount) -> f64 {
-    amount.bytes + amount.records * USUAL_OVERHEAD
+    amount.bytes * KEPT_OF_A_VALUE + amount.records * USUAL_OVERHEAD
 }
 
 #[cfg(test)]
@@ -178,7 +183,20 @@ mod tests {
 
     #[test]
     fn the_plan_decides_in_the_warm_up() {
-        let needs = needs("partitions = 1", "for = '1000s', value_size = 750", 0, |_| 0);
-        assert_eq!((needs.is_measured, needs.least_memory), (false, 500_000_000));
+        let needs = needs("partitions = 1", "for = '1000s', value_size = 5000", 0, |_| 0);
+        assert_eq!((needs.is_measured, needs.least_memory), (false, 150_000_000));
+    }
+
+    #[test]
+    fn a_pause_of_growth_hides_no_planned_records() {
+        let needs = needs("partitions = 1", "for = '1000s'", 10, |_| 50);
+        assert_eq!(needs.least_memory, 50 * MIB);
+        assert!(needs.memory > 50 * MIB + 990_000 * USUAL_OVERHEAD as u64, "{needs:?}");
+    }
+
+    #[test]
+    fn growth_at_the_start_is_not_extrapolated() {
+        let needs = needs("partitions = 1", "for = '1000s'", 10, |second| 100 * second.min(4) + second);
+        assert!((1_400..1_700).contains(&(needs.memory / MIB)), "{needs:?}");
     }
 }
