@@ -143,7 +143,8 @@ fn a_record_ends_the_wait_of_a_session_over_several_topics() {
     let mut topics = from(1);
     for topic_id in [Uuid(5), Uuid(6)] {
         let mut other = FetchTopic { topic_id, ..Default::default() };
-        let settings = tribunal_replica::TopicSettings { name: format!("other-{}", { topic_id.0 }).into(), ..settings(1) };
+        let settings =
+            tribunal_replica::TopicSettings { name: format!("other-{}", { topic_id.0 }).into(), ..settings(1) };
         world.with(1, |replicas, io| replicas.set_topic(topic_id, settings, io));
         for partition in 0..3 {
             other.partitions.push(FetchPartition { partition, fetch_offset: 2, ..topics[0].partitions[0].clone() });
