@@ -16,6 +16,8 @@ const KEPT_OF_A_VALUE: f64 = 0.01;
 /// The number of samples from which growth is measured. The first half of them is left out, because a cluster grows faster while
 /// each partition gets its first record.
 const LEAST_SAMPLES: usize = 6;
+/// The first so many records of a partition cost several times the memory of later ones, because its buffers still fill.
+const RECORDS_TO_SETTLE: f64 = 400.0;
 
 /// The state of a run at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -38,8 +40,14 @@ pub(crate) struct Needs {
     /// The part of `memory` that neither a single jump in the past nor retention in the future explains.
     pub(crate) least_memory: u64,
     pub(crate) events: u64,
-    /// Whether the figures come from the workload so far, and not from the plan.
+    /// Whether the time comes from the workload so far, and not from the plan.
     pub(crate) is_measured: bool,
+}
+
+/// The bytes by which the memory of a run will still grow.
+struct Growth {
+    likely: f64,
+    least: f64,
 }
 
 /// The samples of a run, and what it has still to do.
@@ -70,44 +78,62 @@ impl Forecast {
 
     /// What the run will have needed at its end, as seen from its latest sample.
     pub(crate) fn needs(&self, now: Sample) -> Needs {
-        if self.samples.len() < LEAST_SAMPLES {
-            return self.by_plan(now);
-        }
+        let is_measured = self.samples.len() >= LEAST_SAMPLES;
         let recent = &self.samples[self.samples.len() / 2..];
-        let (first, middle) = (recent[0], recent[recent.len() / 2]);
-        let times_to_come = self.by_time(first, now, self.end).max(self.by_load(first, now, self.end));
-        let wall = now.wall + (now.wall - first.wall).mul_f64(times_to_come.min(1e9));
-
-        let until = self.end_of_growth(now.at);
-        let growth = |from: Sample, to: Sample| to.memory.saturating_sub(from.memory) as f64;
-        let measured_growth = growth(first, now) * self.by_load(first, now, until);
-        // The allocator takes memory in large steps, so a few seconds may show no growth at all.
-        let planned_growth = weight(self.load.between(now.at, until));
-        let likely_growth = measured_growth.max(planned_growth);
-        let least_growth_like = |from: Sample, to: Sample| {
-            growth(from, to) * self.by_time(from, to, until).min(self.by_load(from, to, until))
+        let (wall, events) = if is_measured { self.measured_work(recent[0], now) } else { self.planned_work(now) };
+        let growth = if is_measured && self.has_settled(now.at) {
+            self.measured_growth(recent, now)
+        } else {
+            self.planned_growth(now)
         };
-        let least_growth = least_growth_like(first, middle).min(least_growth_like(middle, now));
         Needs {
             wall: wall.mul_f64(WITH_ENDING),
-            memory: now.memory.saturating_add((likely_growth.max(least_growth) * WITH_ENDING) as u64),
-            least_memory: now.memory.saturating_add(least_growth as u64),
-            events: now.events.saturating_add(((now.events - first.events) as f64 * times_to_come) as u64),
-            is_measured: true,
+            memory: now.memory.saturating_add((growth.likely * WITH_ENDING) as u64),
+            least_memory: now.memory.saturating_add(growth.least as u64),
+            events,
+            is_measured,
         }
     }
 
-    /// The needs of a run whose workload has hardly begun: its planned records at their usual cost, and events at their cost so far.
-    fn by_plan(&self, now: Sample) -> Needs {
+    /// The real time and the events of the whole workload, if it goes on as it has from `first` to `now`.
+    fn measured_work(&self, first: Sample, now: Sample) -> (Duration, u64) {
+        let times_to_come = self.by_time(first, now, self.end).max(self.by_load(first, now, self.end));
+        let wall = now.wall + (now.wall - first.wall).mul_f64(times_to_come.min(1e9));
+        let events = now.events.saturating_add(((now.events - first.events) as f64 * times_to_come) as u64);
+        (wall, events)
+    }
+
+    /// The real time and the events of a workload that has hardly begun: the usual events of its records, at their cost so far.
+    fn planned_work(&self, now: Sample) -> (Duration, u64) {
         let events = now.events as f64 + self.load.between(now.at, self.end).records * USUAL_EVENTS;
-        let growth = weight(self.load.between(now.at, self.end_of_growth(now.at)));
-        Needs {
-            wall: now.wall.mul_f64((events / now.events.max(1) as f64).clamp(1.0, 1e9) * WITH_ENDING),
-            memory: now.memory.saturating_add((growth * WITH_ENDING) as u64),
-            least_memory: now.memory.saturating_add((growth / 2.0) as u64),
-            events: events as u64,
-            is_measured: false,
-        }
+        let wall = now.wall.mul_f64((events / now.events.max(1) as f64).clamp(1.0, 1e9));
+        (wall, events as u64)
+    }
+
+    /// Whether the partitions have got so many records by `now` that memory grows as it will later.
+    fn has_settled(&self, now: Span) -> bool {
+        self.load.between(Span::ZERO, now).records >= self.load.partitions as f64 * RECORDS_TO_SETTLE
+    }
+
+    /// The growth that is still to come, if it goes on as in the `recent` samples.
+    fn measured_growth(&self, recent: &[Sample], now: Sample) -> Growth {
+        let (first, middle) = (recent[0], recent[recent.len() / 2]);
+        let until = self.end_of_growth(now.at);
+        let growth = |from: Sample, to: Sample| to.memory.saturating_sub(from.memory) as f64;
+        let least_like = |from: Sample, to: Sample| {
+            growth(from, to) * self.by_time(from, to, until).min(self.by_load(from, to, until))
+        };
+        let least = least_like(first, middle).min(least_like(middle, now));
+        let measured = growth(first, now) * self.by_load(first, now, until);
+        // The allocator takes memory in large steps, so a few seconds may show no growth at all.
+        let likely = measured.max(least).max(self.planned_growth(now).likely);
+        Growth { likely, least }
+    }
+
+    /// The growth that is still to come, if the planned records have their usual cost.
+    fn planned_growth(&self, now: Sample) -> Growth {
+        let likely = weight(self.load.between(now.at, self.end_of_growth(now.at)));
+        Growth { likely, least: likely / 2.0 }
     }
 
     /// The time until which memory grows as it does at `now`. Retention may end the growth, and what remains of it shows only when
@@ -192,6 +218,12 @@ mod tests {
         let needs = needs("partitions = 1", "for = '1000s'", 10, |_| 50);
         assert_eq!(needs.least_memory, 50 * MIB);
         assert!(needs.memory > 50 * MIB + 990_000 * USUAL_OVERHEAD as u64, "{needs:?}");
+    }
+
+    #[test]
+    fn the_plan_decides_while_the_buffers_of_many_partitions_fill() {
+        let needs = needs("partitions = 100", "for = '1000s'", 10, |second| 20 * second);
+        assert!(needs.is_measured && (400..600).contains(&(needs.memory / MIB)), "{needs:?}");
     }
 
     #[test]

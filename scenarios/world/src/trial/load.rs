@@ -6,6 +6,8 @@ use tribunal_language::{Action, Plan, Producer, Topic, Workload};
 /// The records of all producers that have a rate.
 pub(crate) struct Load {
     flows: Vec<Flow>,
+    /// The number of partitions of their topics.
+    pub(crate) partitions: u64,
     /// The times from which the logs of a topic may stop growing, for each topic with a retention that the run can reach.
     retention_times: Vec<Span>,
 }
@@ -28,13 +30,16 @@ pub(crate) struct Amount {
 
 impl Load {
     pub(crate) fn of(plan: &Plan) -> Load {
-        let mut load = Load { flows: Vec::new(), retention_times: Vec::new() };
+        let mut load = Load { flows: Vec::new(), partitions: 0, retention_times: Vec::new() };
         for topic in &plan.topics {
             let flows = Vec::from_iter(plan.workloads.iter().filter_map(|workload| match workload {
                 Workload::Producer(producer) if producer.topic == topic.name => Flow::of(producer, plan.duration),
                 _ => None,
             }));
             load.retention_times.extend(retention_time(topic, &flows).filter(|time| *time < plan.duration));
+            if !flows.is_empty() {
+                load.partitions += u64::from(topic.partitions);
+            }
             load.flows.extend(flows);
         }
         if plan.faults.iter().any(|fault| matches!(fault.action, Action::DeleteRecords(_) | Action::AlterTopic(_))) {
