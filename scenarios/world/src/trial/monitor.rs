@@ -61,14 +61,9 @@ static LIMIT: LazyLock<u64> = LazyLock::new(|| {
 
 /// The number after a label in a file of the system.
 fn number(path: &str, label: &str) -> Option<u64> {
-    read_to_string(path)
-        .ok()?
-        .lines()
-        .find_map(|line| line.strip_prefix(label))?
-        .split_whitespace()
-        .next()?
-        .parse()
-        .ok()
+    let text = read_to_string(path).ok()?;
+    let (_, after_label) = text.split_once(label)?;
+    after_label.split_whitespace().next()?.parse().ok()
 }
 
 /// Sets the function that shows how far a long run is.
