@@ -87,7 +87,7 @@ pub(super) fn explain(
     let (answer, report) =
         (folder.read_answer()?, write_report(&folder, ReportOptions::default())?.display().to_string());
     if answer.reruns.is_empty() && !interrupt::has_come() {
-        note("no reruns show when it became inevitable: the plan is too long, or too few of --max-runs are left");
+        note("no reruns show when it became inevitable: a run has too many events, or too few of --max-runs are left");
     }
     match output.message_format {
         MessageFormat::Human => {
