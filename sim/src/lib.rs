@@ -13,7 +13,7 @@
 //! | every fault, as a value | `fault.rs` |
 //! | connections and links: latency, cuts, resets | `net/mod.rs`, `net/link.rs`, `net/faults.rs`, `net/saturation.rs` |
 //! | the state of a disk after a crash or a power loss | `disk/mod.rs`, `disk/file.rs`, `disk/faults.rs` |
-//! | the memory that replicas share | `disk/blocks.rs` |
+//! | the memory that replicas share | `disk/blocks.rs`, `disk/chunk.rs` |
 //! | the order of pending events | `queue.rs`, `timers.rs` |
 //! | the two workloads that the kernel's speed is measured with | `echo.rs`, `idle.rs` |
 //!

@@ -127,8 +127,8 @@ impl Examination<'_> {
     /// Reads the files of a replica, and compares them with each other, with the broker's memory and with its responses.
     fn examine_replica(&mut self, broker: &Examined, replica: &Replica) {
         let (node, id) = (broker.node, Some(replica.id));
-        let folder = disk::read(self.kernel.disk(node), &replica.dir);
-        let stored = match Stored::of(&folder) {
+        let (folder, segments) = disk::read(self.kernel.disk(node), &replica.dir);
+        let stored = match Stored::of_files(&folder, segments) {
             Ok(Some(stored)) => stored,
             Ok(None) => return,
             Err(wrong) => return self.note(node, Property::FilesAgree, id, Err(wrong)),

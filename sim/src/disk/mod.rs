@@ -79,6 +79,22 @@ pub struct NodeDisk {
     write_back: WriteBack,
 }
 
+/// A file as it was at one moment. It shares the memory of the disk, however long the file is.
+#[derive(Clone, Debug)]
+pub struct FileCopy(File);
+
+impl FileCopy {
+    /// The length of the file in bytes.
+    pub const fn size(&self) -> u64 {
+        self.0.len()
+    }
+
+    /// Up to `len` bytes from `position` on, as a read returns them.
+    pub fn read(&self, position: u64, len: usize) -> Bytes {
+        self.0.read(position, len)
+    }
+}
+
 /// A sync under way.
 #[derive(Clone, Debug)]
 struct Sync {
@@ -156,6 +172,11 @@ impl NodeDisk {
     /// The contents of the file at `path`, as a read returns them.
     pub fn contents(&self, path: &str) -> Option<Bytes> {
         Some(self.files[self.names.get(path)? as usize].as_ref()?.read(0, usize::MAX))
+    }
+
+    /// A copy of the file at `path`, for reading it in parts.
+    pub fn copy_of(&self, path: &str) -> Option<FileCopy> {
+        Some(FileCopy(self.files[self.names.get(path)? as usize].clone()?))
     }
 
     /// Whether bytes of a file read wrong, or a misdirection is planned.

@@ -170,7 +170,7 @@ pub fn size(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
         _ => None,
     };
     let answer = answer.ok_or("leaves it out of DescribeLogDirs")?;
-    let right: i64 = stored.0.iter().map(|segment| segment.bytes.len() as i64).sum();
+    let right: i64 = stored.0.iter().map(|segment| segment.contents.size as i64).sum();
     match (answer.partition_size, answer.offset_lag) {
         (size, 0) if size == right => Ok(()),
         (size, lag) => {
