@@ -37,6 +37,7 @@ pub mod delivery;
 mod digest;
 mod excuses;
 pub mod final_logs;
+mod focus;
 mod groups;
 mod history;
 mod identities;
@@ -69,18 +70,19 @@ pub use cycle::CycleStep;
 pub use digest::optional as digest_bytes;
 pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses, NeededExcuses};
 pub use excuses::{ClockUse, UncleanElection, holds_up_a_broker, programs as program_excuses};
+pub use focus::Focus;
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
     Account, Acknowledgements, Begin, Excerpt, History, Judgement, LostRecords, Op, OpKind, PackedValue, PartitionRef,
-    Pipeline, Promises, SendCounts, ValueRef, Values, processed,
+    Pipeline, Promises, ReadCounts, RecordCounts, SendCounts, ValueRef, Values, processed,
 };
 pub use identities::{Identities, Identity};
 pub use invariants::{Invariants, ModelConfig, Sampled};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
 pub use objectives::{
-    AppCall, AppEvent, BlockedCall, Measure, Measured, Objective, Objectives, OtherWait, SlowSend, Wait, WaitKind,
-    WaitLog, Waits,
+    AppCall, AppEvent, ApplicationHarm, BlockedCall, Measure, Measured, Objective, Objectives, OtherWait, PROMPT,
+    SlowSend, Wait, WaitFigures, WaitKind, WaitLog, Waits,
 };
 pub use outboxes::{OutboxPromise, Outboxes};
 pub use program::ProgramCheck;

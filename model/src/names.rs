@@ -69,7 +69,7 @@ impl Names {
     }
 
     /// The ids of all topics that have had this name.
-    pub(crate) fn ids_of(&self, topic: &str) -> impl Iterator<Item = Uuid> {
+    pub fn ids_of(&self, topic: &str) -> impl Iterator<Item = Uuid> {
         self.ids.get(topic).into_iter().flatten().copied()
     }
 

@@ -1,6 +1,7 @@
 //! Service objectives: limits on what the clients of a workload experience.
 
 mod applications;
+mod lags;
 mod log;
 mod results;
 mod samples;
@@ -8,20 +9,22 @@ mod waits;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time, prefetch};
-use tribunal_protocol::Str;
+use tribunal_protocol::{Str, Uuid};
 
 use self::applications::Applications;
-pub use self::applications::{AppCall, AppEvent, BlockedCall};
+pub use self::applications::{AppCall, AppEvent, ApplicationHarm, BlockedCall};
+use self::lags::Lags;
 pub use self::log::{OtherWait, WaitLog};
-use self::samples::{FirstPoll, Sample, Samples, SendTimes, Worst};
+use self::samples::{FirstPoll, Sample, Samples, SendTimes, Source};
 use self::waits::{LongWaits, Reading};
-pub use self::waits::{SlowSend, Wait, WaitKind, Waits};
+pub use self::waits::{SlowSend, Wait, WaitFigures, WaitKind, Waits};
 use crate::packed::Packed;
 use crate::partition_map::PartitionMap;
-use crate::{Names, Property, Violation};
+use crate::{Focus, Names, Property, Violation};
 
-/// A send that takes longer counts as unavailable. Producers retry for minutes, so nearly every send succeeds in the end.
-const PROMPT: Span = Span::from_millis(500);
+/// A shorter wait is no outage. Unless the scenario gives another time, a send that takes longer counts as unavailable: producers
+/// retry for minutes, so nearly every send succeeds in the end.
+pub const PROMPT: Span = Span::from_millis(500);
 const MILLION: u64 = 1_000_000;
 
 /// What an objective limits.
@@ -35,6 +38,8 @@ pub enum Measure {
     Availability,
     /// The nanoseconds in which a partition acknowledges nothing while a record waits.
     Outage,
+    /// The nanoseconds in which a reader gets nothing from a partition although a record has been sent to it.
+    Stall,
     /// The records that a reader is behind.
     Lag,
     /// The nanoseconds in which a group's partition is between two owners.
@@ -42,12 +47,21 @@ pub enum Measure {
 }
 
 /// A limit on a measure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Objective {
     /// The measure.
     pub measure: Measure,
     /// The least availability, or the most of any other measure.
     pub allowed: u64,
+    /// The topic or the group that it limits.
+    pub focus: Focus,
+}
+
+impl Objective {
+    /// Its name in messages, such as `p99 latency of topic orders`.
+    pub fn name(&self) -> String {
+        self.measure.name() + &self.focus.suffix()
+    }
 }
 
 /// An objective after a run.
@@ -63,6 +77,8 @@ pub struct Measured {
     pub series: Vec<(Time, u64)>,
     /// When its worst value began to build up.
     pub onset: Time,
+    /// The longest outage of its topic, or for a measure of reads the longest stall of its topic or group.
+    pub longest_wait: Option<Wait>,
     /// The miss, if it is one.
     pub violation: Option<Violation>,
 }
@@ -74,8 +90,16 @@ impl Measure {
             Measure::Latency(_) | Measure::Delivery(_) => Property::LatencyObjective,
             Measure::Availability => Property::AvailabilityObjective,
             Measure::Outage => Property::OutageObjective,
-            Measure::Lag => Property::LagObjective,
+            Measure::Lag | Measure::Stall => Property::LagObjective,
             Measure::Rebalance => Property::RebalanceObjective,
+        }
+    }
+
+    /// Whether it measures what readers get, and not what becomes of sends.
+    pub fn is_of_readers(self) -> bool {
+        match self {
+            Measure::Delivery(_) | Measure::Lag | Measure::Rebalance | Measure::Stall => true,
+            Measure::Availability | Measure::Latency(_) | Measure::Outage => false,
         }
     }
 
@@ -87,6 +111,7 @@ impl Measure {
             Measure::Delivery(of) => format!("{} delivery latency", rank(of)),
             Measure::Availability => "availability".to_owned(),
             Measure::Outage => "longest outage".to_owned(),
+            Measure::Stall => "consumer stall".to_owned(),
             Measure::Lag => "consumer lag".to_owned(),
             Measure::Rebalance => "rebalance time".to_owned(),
         }
@@ -97,7 +122,7 @@ impl Measure {
         match self {
             Measure::Latency(_) | Measure::Delivery(_) => (value.div_ceil(1_000) as f64 / 1e3, "ms"),
             Measure::Availability => (value as f64 / 1e4, "%"),
-            Measure::Outage | Measure::Rebalance => (value.div_ceil(MILLION) as f64 / 1e3, "s"),
+            Measure::Outage | Measure::Rebalance | Measure::Stall => (value.div_ceil(MILLION) as f64 / 1e3, "s"),
             Measure::Lag => (value as f64, "records"),
         }
     }
@@ -114,7 +139,9 @@ impl Measure {
                 *values.select_nth_unstable((values.len() * usize::from(rank)).div_ceil(1_000).max(1) - 1).1
             }
             Measure::Availability => values.iter().sum::<u64>() * MILLION / values.len() as u64,
-            Measure::Outage | Measure::Lag | Measure::Rebalance => values.iter().copied().max().unwrap_or(0),
+            Measure::Outage | Measure::Lag | Measure::Rebalance | Measure::Stall => {
+                values.iter().copied().max().unwrap_or(0)
+            }
         }
     }
 }
@@ -123,6 +150,15 @@ impl Measure {
 enum Reader {
     Group(Str),
     Alone(NodeId),
+}
+
+impl Reader {
+    fn group(&self) -> Option<&str> {
+        match self {
+            Reader::Group(group) => Some(group),
+            Reader::Alone(_) => None,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -144,7 +180,7 @@ struct Partition {
     /// The records that were due before readers waited for them, such as those behind an earlier transaction.
     due: SendTimes,
     /// Empty unless an objective limits the delivery latency.
-    polled: Packed<FirstPoll, 3>,
+    polled: Packed<FirstPoll, 4>,
 }
 
 /// A send without an outcome.
@@ -165,8 +201,8 @@ struct Write {
 }
 
 impl Write {
-    fn is_prompt(self) -> bool {
-        self.is_acknowledged && self.took <= PROMPT
+    fn is_available(self, within: Span) -> bool {
+        self.is_acknowledged && self.took <= within
     }
 }
 
@@ -174,6 +210,8 @@ impl Write {
 #[derive(Debug)]
 pub struct Objectives {
     objectives: Vec<Objective>,
+    /// A send that takes longer counts as unavailable.
+    available_within: Span,
     applications: Applications,
     /// Whether an objective limits the delivery latency.
     needs_polls: bool,
@@ -189,54 +227,43 @@ pub struct Objectives {
     formed: SortedMap<Str, Time>,
     /// The groups that met a fault first. Their stalls count from it.
     interrupted: Vec<Str>,
-    behind: IndexedMap<Reader, u64>,
+    /// The records that each reader is behind in one topic, and without a topic in all of them.
+    behind: IndexedMap<(Reader, Option<Uuid>), u64>,
     /// By group and partition: the last owner, and since when it has not been one.
     owners: SortedMap<Owned, (NodeId, Option<Time>)>,
     latency: Samples,
-    /// A sample is 1 for a prompt send, and 0 for any other. The worst case has the nanoseconds of the slowest of those.
-    prompt: Samples,
-    /// The number of those samples, and their sum.
-    counted_sends: u64,
-    prompt_sends: u64,
+    /// A sample is 1 for an available send, and 0 for any other. The worst case has the nanoseconds of the slowest of those.
+    available: Samples,
     outage: Samples,
     lag: Samples,
     rebalance: Samples,
-    stall: Option<Wait>,
+    stall: Samples,
     long: LongWaits,
     log: WaitLog,
     slow: Vec<SlowSend>,
-    /// Like `behind`, with only the workload's records that were acknowledged since a reader began.
-    new_lag: Vec<u64>,
-    /// The place of each reader in `new_lag`.
-    numbers: IndexedMap<Reader, usize>,
-    peak_lag: Option<u64>,
+    /// Unlike `behind`, these count only the workload's records that were acknowledged since a reader began.
+    new_lags: Lags,
 }
 
 type Owned = (Str, (Str, i32));
 
-impl Default for Objectives {
-    fn default() -> Objectives {
-        Objectives::new(Vec::new())
-    }
-}
-
 impl Objectives {
-    /// Starts to measure.
-    pub fn new(objectives: Vec<Objective>) -> Objectives {
+    /// Starts to measure. A send counts as available if it is acknowledged within `available_within`.
+    pub fn new(objectives: Vec<Objective>, available_within: Span) -> Objectives {
         let limits = |measure| objectives.iter().any(|objective| objective.measure == measure);
         let needs_polls = objectives.iter().any(|objective| matches!(objective.measure, Measure::Delivery(_)));
         Objectives {
             needs_polls,
             needs_positions: needs_polls || limits(Measure::Lag),
-            prompt: Samples::new(limits(Measure::Availability)),
+            available_within,
+            stall: Samples::new(limits(Measure::Stall)),
+            available: Samples::new(limits(Measure::Availability)),
             outage: Samples::new(limits(Measure::Outage)),
             lag: Samples::new(limits(Measure::Lag)),
             rebalance: Samples::new(limits(Measure::Rebalance)),
             objectives,
             // Every run reports percentiles of its latency.
             latency: Samples::new(true),
-            counted_sends: 0,
-            prompt_sends: 0,
             applications: Applications::default(),
             sends: IndexedMap::new(),
             partitions: PartitionMap::default(),
@@ -246,13 +273,10 @@ impl Objectives {
             interrupted: Vec::new(),
             behind: IndexedMap::new(),
             owners: SortedMap::new(),
-            stall: None,
             long: LongWaits::default(),
             log: WaitLog::default(),
             slow: Vec::new(),
-            new_lag: Vec::new(),
-            numbers: IndexedMap::new(),
-            peak_lag: None,
+            new_lags: Lags::default(),
         }
     }
 
@@ -301,7 +325,7 @@ impl Objectives {
                 let own = self.partitions.get_or_default(*partition);
                 match *offset {
                     ..0 => own.without_offset += 1,
-                    offset => self.peak_lag = self.peak_lag.max(own.raise_lag(offset, &mut self.new_lag)),
+                    offset => own.raise_lag(offset, &mut self.new_lags),
                 }
                 self.grown(at, *partition, offset + 1);
             }
@@ -311,12 +335,14 @@ impl Objectives {
                 self.advance(node, *partition, *offset);
             }
             ClientObs::Polled { partition, offset, .. } => {
-                if let Some(&number) = self.numbers.get(&self.reader(node)) {
+                if let Some(number) = self.new_lags.known_number(&self.reader(node)) {
                     self.end_stall(at, number, *partition, *offset);
                 }
                 if self.advance(node, *partition, offset + 1) && self.needs_polls {
                     let formed = self.members.get(&node).and_then(|group| self.formed.get(group));
-                    let poll = FirstPoll { offset: *offset, at, measured_from: formed.copied().unwrap_or(Time(0)) };
+                    let measured_from = formed.copied().unwrap_or(Time(0));
+                    let reader = self.new_lags.number(self.reader(node));
+                    let poll = FirstPoll { offset: *offset, at, measured_from, reader };
                     self.partitions.get_or_default(*partition).polled.push(poll);
                 }
             }
@@ -329,7 +355,7 @@ impl Objectives {
                         .insert((group.clone(), partition.clone()), (node, None))
                         .and_then(|(_, since)| since)
                         .unwrap_or(at);
-                    self.rebalance.add(since, at.since(since).0, None, Some(&Reader::Group(group.clone())));
+                    self.rebalance.add(since, at.since(since).0, Source::of_group(group));
                 }
             }
             ClientObs::PartitionsRevoked { group, partitions, .. }
@@ -383,7 +409,7 @@ impl Objectives {
         partition.waiting -= 1;
         // A record that the client refuses has no partition.
         if let Some(since) = partition.silent_since.filter(|since| *since < at && id.partition >= 0) {
-            self.outage.add(since, at.since(since).0, Some(id), None);
+            self.outage.add(since, at.since(since).0, Source::of_partition(id));
             self.long.add(WaitKind::Write, id, since, at);
             self.log.add_outage(id, since, at);
         }
@@ -401,34 +427,31 @@ impl Objectives {
         Some(write)
     }
 
-    /// Adds a write to the latency, and makes it the worst case of availability if it is the slowest that is not prompt.
     #[inline]
     fn add_latency(&mut self, write: Write) {
-        let Write { partition, since, took, is_acknowledged } = write;
         // A quick refusal must not improve a percentile.
-        if is_acknowledged || took > PROMPT {
-            self.latency.add(since, took.0, Some(partition), None);
-        }
-        if !write.is_prompt() && took.0 >= self.prompt.worst.sample.value {
-            let sample = Sample { at: since, value: took.0 };
-            self.prompt.worst = Worst { sample, partition: Some(partition), reader: None };
+        if write.is_acknowledged || write.took > PROMPT {
+            self.latency.add(write.since, write.took.0, Source::of_partition(write.partition));
         }
     }
 
     #[inline]
     fn add_availability(&mut self, write: Write) {
-        let value = u64::from(write.is_prompt());
-        self.prompt.keep(Sample { at: write.since, value });
-        self.counted_sends += 1;
-        self.prompt_sends += value;
+        let source = Source::of_partition(write.partition);
+        let is_available = write.is_available(self.available_within);
+        let stream = self.available.stream(&source);
+        stream.keep(Sample { at: write.since, value: is_available.into() });
+        if !is_available {
+            stream.offer_as_worst(Sample { at: write.since, value: write.took.0 }, source);
+        }
     }
 
     /// Ends every send and every wait of an application, as if they had failed at the end of the run.
     fn complete_all(&mut self, end: Time) {
         let open = self.sends.iter().flat_map(|(node, sends)| sends.keys().map(|id| (*node, *id)));
         for send in Vec::from_iter(open) {
-            // A send that could still be acknowledged promptly is neither available nor unavailable.
-            if let Some(write) = self.end_send(end, send, None).filter(|write| write.took > PROMPT) {
+            // A send that could still be acknowledged in time is neither available nor unavailable.
+            if let Some(write) = self.end_send(end, send, None).filter(|write| write.took > self.available_within) {
                 self.add_availability(write);
             }
         }
@@ -443,12 +466,15 @@ impl Objectives {
         let numbered = partition.without_offset.min(end - partition.end);
         partition.without_offset -= numbered;
         for offset in end - numbered..end {
-            self.peak_lag = self.peak_lag.max(partition.raise_lag(offset, &mut self.new_lag));
+            partition.raise_lag(offset, &mut self.new_lags);
         }
         for (reader, position) in &partition.positions {
-            let behind = self.behind.entry(reader.clone()).or_default();
-            *behind += (end - partition.end.max(*position)).max(0) as u64;
-            self.lag.add(at, *behind, None, Some(reader));
+            let new_records = (end - partition.end.max(*position)).max(0) as u64;
+            for topic in [None, Some(id.topic)] {
+                let behind = self.behind.entry((reader.clone(), topic)).or_default();
+                *behind += new_records;
+                self.lag.add(at, *behind, Source::of_reader(reader.clone(), topic));
+            }
         }
         partition.end = end;
     }
@@ -466,8 +492,10 @@ impl Objectives {
             return false;
         }
         let left = |position: i64| (partition.end - position).max(0) as u64;
-        let behind = self.behind.entry(reader.clone()).or_default();
-        *behind = *behind + left(to) - before.map_or(0, left);
+        for topic in [None, Some(id.topic)] {
+            let behind = self.behind.entry((reader.clone(), topic)).or_default();
+            *behind = *behind + left(to) - before.map_or(0, left);
+        }
         partition.positions.insert(reader, to);
         true
     }
@@ -476,31 +504,41 @@ impl Objectives {
     pub fn finish(mut self, end: Time, names: &Names) -> Vec<Measured> {
         self.complete_all(end);
         for ((group, _), (_, since)) in &self.owners {
-            since.iter().for_each(|since| {
-                self.rebalance.add(*since, end.since(*since).0, None, Some(&Reader::Group(group.clone())))
-            });
+            if let Some(since) = *since {
+                self.rebalance.add(since, end.since(since).0, Source::of_group(group));
+            }
         }
-        let mut delivery = Samples::new(true);
+        let delivery = self.deliveries();
+        let measured = |objective: &Objective| {
+            let samples = match objective.measure {
+                Measure::Latency(_) => &self.latency,
+                Measure::Delivery(_) => &delivery,
+                Measure::Availability => &self.available,
+                Measure::Stall => &self.stall,
+                Measure::Outage => &self.outage,
+                Measure::Lag => &self.lag,
+                Measure::Rebalance => &self.rebalance,
+            };
+            let waits = if objective.measure.is_of_readers() { &self.stall } else { &self.outage };
+            let longest_wait = waits::longest(waits, &objective.focus, names);
+            objective.measured(&samples.select(&objective.focus, names), longest_wait, names)
+        };
+        self.objectives.iter().map(measured).collect()
+    }
+
+    /// The time from the send of each record to its first poll by each reader.
+    fn deliveries(&self) -> Samples {
+        let mut deliveries = Samples::new(true);
         for (id, partition) in self.partitions.iter() {
             for poll in partition.polled.iter() {
                 let Some(due) = partition.due.get(poll.offset).or_else(|| partition.sent.get(poll.offset)) else {
                     continue;
                 };
                 let since = due.max(poll.measured_from);
-                delivery.add(since, poll.at.since(since).0, Some(id), None);
+                let source = Source::of_reading(self.new_lags.reader(poll.reader).clone(), id);
+                deliveries.add(since, poll.at.since(since).0, source);
             }
         }
-        let measured = |objective: &Objective| {
-            let samples = match objective.measure {
-                Measure::Latency(_) => &self.latency,
-                Measure::Delivery(_) => &delivery,
-                Measure::Availability => &self.prompt,
-                Measure::Outage => &self.outage,
-                Measure::Lag => &self.lag,
-                Measure::Rebalance => &self.rebalance,
-            };
-            objective.measured(samples, names)
-        };
-        self.objectives.iter().map(measured).collect()
+        deliveries
     }
 }

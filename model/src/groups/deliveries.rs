@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Time};
-use tribunal_protocol::Str;
+use tribunal_protocol::{Str, Uuid};
 
 use super::{GroupPromise, Groups, TopicPartition};
 use crate::Findings;
@@ -66,7 +66,7 @@ pub struct Deliveries {
     /// Whether a skipped record that its group was owed needs an excuse of the scenario.
     pub(crate) is_strict: bool,
     /// The number of records that each group has skipped, once the run has ended.
-    pub(crate) totals: SortedMap<Str, u64>,
+    pub(crate) totals: SortedMap<(Str, Uuid), u64>,
 }
 
 impl Deliveries {
@@ -157,12 +157,12 @@ impl Deliveries {
         self.count_skipped(at, groups, names, truth, out);
     }
 
-    /// The groups that have skipped records, with their number. Empty unless the run has ended with every group caught up.
-    pub fn totals(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.totals.iter().map(|(group, count)| (&**group, *count))
+    /// The groups that have skipped records, with each topic and its number of those. Empty unless the run has ended with every group caught up.
+    pub fn totals(&self) -> impl Iterator<Item = (&str, Uuid, u64)> {
+        self.totals.iter().map(|((group, topic), count)| (&**group, *topic, *count))
     }
 
-    /// Like [`Deliveries::skipped`]. Returns the number of records by group.
+    /// Like [`Deliveries::skipped`]. Returns the number of records by group and topic.
     pub(crate) fn count_skipped(
         &self,
         at: Time,
@@ -170,7 +170,7 @@ impl Deliveries {
         names: &Names,
         truth: &Truth,
         out: &mut Findings,
-    ) -> SortedMap<Str, u64> {
+    ) -> SortedMap<(Str, Uuid), u64> {
         let mut totals = SortedMap::new();
         let uncommitted: SortedSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
         let mut found = SortedMap::new();
@@ -223,7 +223,7 @@ impl Deliveries {
         }
         let violations = found.into_iter().map(|((group, topic, cause, excuse), (subjects, id, jump))| {
             let count = subjects.len() as u64;
-            *totals.entry(group.clone()).or_default() += count;
+            *totals.entry((group.clone(), id.topic)).or_default() += count;
             let step =
                 |jump: &Jump| CauseStep { at: jump.at, node: jump.member, text: format!("goes to offset {}", jump.to) };
             let detail =

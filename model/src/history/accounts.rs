@@ -16,12 +16,35 @@ use crate::{Entity, Excuse, Names, Property, RunEvent, Subject, Violation};
 pub struct Account {
     /// The group or the consumer.
     pub reader: String,
+    /// The name of the group. `None` for a consumer without one.
+    pub group: Option<String>,
     /// The records that it polled once.
     pub once: u64,
+    /// Those of them that are the prober's, and no part of the workload.
+    pub probes: u64,
     /// Those that it polled again, by cause.
     pub repeated: BTreeMap<&'static str, u64>,
     /// Those that it never polled, by cause.
     pub missed: BTreeMap<&'static str, u64>,
+    /// The counts in each topic that it has read.
+    pub by_topic: SortedMap<Uuid, ReadCounts>,
+}
+
+/// The records that a reader has not polled exactly once through its own doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReadCounts {
+    /// Those that it polled again.
+    pub redelivered: u64,
+    /// Those that it [went past](Account::skipped).
+    pub skipped: u64,
+}
+
+impl ReadCounts {
+    /// Adds the counts of other records.
+    pub fn add(&mut self, other: &ReadCounts) {
+        self.redelivered += other.redelivered;
+        self.skipped += other.skipped;
+    }
 }
 
 impl Account {
@@ -39,6 +62,11 @@ impl Account {
 
     fn add(&mut self, other: Account) {
         self.once += other.once;
+        self.probes += other.probes;
+        self.group = other.group;
+        for (topic, counts) in &other.by_topic {
+            self.by_topic.entry(*topic).or_default().add(counts);
+        }
         for (cause, records) in other.repeated {
             *self.repeated.entry(cause).or_default() += records;
         }
@@ -127,7 +155,7 @@ impl<'p> Readers<'p> {
     }
 
     /// The accounts of one part of a history.
-    pub(super) fn accounts(&self, analysis: &Analysis) -> Accounts {
+    pub(super) fn accounts(&self, analysis: &Analysis, prober: Option<NodeId>) -> Accounts {
         let mut accounts = Accounts::default();
         if self.names.is_empty() {
             return accounts;
@@ -135,7 +163,7 @@ impl<'p> Readers<'p> {
         let readings = self.readings(analysis);
         for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition) {
             for reading in readings[acks[0].partition.index()].values() {
-                accounts.count(analysis, self.promises, reading, acks);
+                accounts.count(analysis, self.promises, reading, acks, prober);
             }
         }
         accounts
@@ -190,8 +218,15 @@ impl<'p> Readers<'p> {
 
 impl Accounts {
     /// Counts each of `acks`, which are those of the partition of `reading`, as polled once, polled again or missed.
-    fn count(&mut self, analysis: &Analysis, promises: &Promises, reading: &Reading<'_>, acks: &[Ack]) {
-        let mut account = Account::default();
+    fn count(
+        &mut self,
+        analysis: &Analysis,
+        promises: &Promises,
+        reading: &Reading<'_>,
+        acks: &[Ack],
+        prober: Option<NodeId>,
+    ) {
+        let mut account = Account { group: reading.group.map(str::to_owned), ..Account::default() };
         let mut next = 0;
         for ack in acks {
             let record = (ack.offset, ack.value);
@@ -208,10 +243,15 @@ impl Accounts {
                 self.note_missed(analysis, reading, ack, cause);
             } else if times == 1 {
                 account.once += 1;
+                if Some(ack.producer) == prober {
+                    account.probes += 1;
+                }
             } else {
                 *account.repeated.entry(reading.cause_of_repeat(ack.offset)).or_default() += 1;
             }
         }
+        let counts = ReadCounts { redelivered: account.repeated.values().sum(), skipped: account.skipped() };
+        account.by_topic.insert(analysis.history.partition(acks[0].partition).topic, counts);
         self.by_reader.entry(reading.reader).or_default().add(account);
     }
 

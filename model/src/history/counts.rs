@@ -7,12 +7,21 @@ use super::analysis::Analysis;
 use super::by_id::ById;
 use super::parts::Parts;
 use super::records::Ack;
-use super::{Evidence, History, OpKind, Promises, ValueRef, lost_write, send_order};
+use super::{Evidence, History, OpKind, PartitionRef, Promises, ValueRef, lost_write, send_order};
 use crate::{Names, Truth};
 
 /// The outcomes of a workload's sends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SendCounts {
+    /// The counts of each partition that has any. Records that never got a partition count to partition -1 of their topic.
+    pub by_partition: SortedMap<TopicIdPartition, RecordCounts>,
+    /// The lost records with `acks` above 0, by partition.
+    pub losses: SortedMap<TopicIdPartition, LostRecords>,
+}
+
+/// What became of some records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RecordCounts {
     /// The records that their producer reported as written. Those of a transaction count if it has committed.
     pub acknowledged: u64,
     /// Those of them that are missing at the end, whatever the scenario allows or excuses.
@@ -25,8 +34,6 @@ pub struct SendCounts {
     pub reordered: u64,
     /// The failed sends whose records are in the log all the same.
     pub failed_but_written: u64,
-    /// The lost records with `acks` above 0, by partition.
-    pub losses: SortedMap<TopicIdPartition, LostRecords>,
 }
 
 /// The acknowledged records that a partition has lost.
@@ -42,15 +49,31 @@ pub struct LostRecords {
     pub producer: NodeId,
 }
 
-impl SendCounts {
-    /// Adds the counts of other partitions, or of a window without losses.
-    pub(super) fn add(&mut self, other: SendCounts) {
+impl RecordCounts {
+    /// Adds the counts of other records.
+    pub fn add(&mut self, other: &RecordCounts) {
         self.acknowledged += other.acknowledged;
         self.lost += other.lost;
         self.failed += other.failed;
         self.duplicated += other.duplicated;
         self.reordered += other.reordered;
         self.failed_but_written += other.failed_but_written;
+    }
+}
+
+impl SendCounts {
+    /// The counts of all partitions together.
+    pub fn total(&self) -> RecordCounts {
+        let mut total = RecordCounts::default();
+        self.by_partition.values().for_each(|counts| total.add(counts));
+        total
+    }
+
+    /// Adds the counts of other partitions, or of a window without losses.
+    pub(super) fn add(&mut self, other: SendCounts) {
+        for (id, counts) in &other.by_partition {
+            self.by_partition.entry(*id).or_default().add(counts);
+        }
         self.losses.extend(other.losses);
     }
 
@@ -59,7 +82,6 @@ impl SendCounts {
             LostRecords { count: 0, offsets: [ack.offset; 2], acknowledged: [ack.at; 2], producer: ack.producer };
         let lost = self.losses.entry(id).or_insert(first);
         (lost.count, lost.offsets[1], lost.acknowledged[1]) = (lost.count + 1, ack.offset, ack.at);
-        self.lost += 1;
     }
 }
 
@@ -109,65 +131,88 @@ impl History {
 /// Counts the sends of every client but `prober` in one part. `has_lost_write` is false if `lost-write` is known to hold.
 pub(super) fn count(analysis: &Analysis, promises: &Promises, prober: NodeId, has_lost_write: bool) -> SendCounts {
     let mut counts = SendCounts::default();
+    let mut by_index = vec![RecordCounts::default(); analysis.history.partitions.len()];
     for ack in analysis.without_offset.iter().chain(&analysis.acks).filter(|ack| ack.producer != prober) {
-        counts.acknowledged += 1;
+        let own = &mut by_index[ack.partition.index()];
+        own.acknowledged += 1;
         // Without the final reads, only the leaders' logs show a loss at the end of a partition.
         let is_lacked = || promises.auditor.is_none() && analysis.is_lacked_by_later_leader(ack);
         if has_lost_write && lost_write::is_lost(analysis, promises, ack) || is_lacked() {
+            own.lost += 1;
             counts.add_loss(analysis.history.partition(ack.partition), ack);
         }
     }
     for send in lost_write::sent_without_acks(analysis).iter().filter(|send| send.producer != prober) {
-        counts.acknowledged += 1;
-        counts.lost += u64::from(send.is_lost(analysis, promises));
+        let own = &mut by_index[send.partition.index()];
+        own.acknowledged += 1;
+        if send.is_lost(analysis, promises) {
+            own.lost += 1;
+        }
     }
-    let failures = analysis.history.ops().iter().filter(|op| matches!(op.kind, OpKind::Failed { .. }));
-    counts.failed = failures.filter(|op| op.node != prober).count() as u64;
-    if counts.failed > 0 {
-        counts.failed_but_written = written_despite_failure(analysis, prober);
+    count_failures(analysis, prober, &mut by_index);
+    for partition in send_order::overtaken(analysis, promises, prober) {
+        by_index[partition.index()].reordered += 1;
     }
-    counts.reordered = send_order::count_overtaken(analysis, promises, prober);
-    counts.duplicated = surplus(analysis, prober);
+    count_surplus(analysis, prober, &mut by_index);
+    let all = analysis.history.partitions.iter().copied().zip(by_index);
+    counts.by_partition = all.filter(|(_, own)| *own != RecordCounts::default()).collect();
     counts
 }
 
-/// A value counts as often as it was read at more offsets than its other sends explain. An aborted record harms nobody.
-fn written_despite_failure(analysis: &Analysis, prober: NodeId) -> u64 {
-    let (mut values, mut failures) = (ById::default(), SortedMap::<ValueRef, [u32; 2]>::new());
-    for op in analysis.history.ops().iter().filter(|op| op.node != prober) {
+/// The failed sends of one value.
+struct Failures {
+    /// The partition of the first one.
+    partition: PartitionRef,
+    failed: u32,
+    /// The number of offsets at which the value was read.
+    copies: u32,
+}
+
+/// Counts the failed sends by the index of their partition, and those of them that are in the log all the same.
+///
+/// A value counts as written as often as it was read at more offsets than its other sends explain. An aborted record harms nobody.
+fn count_failures(analysis: &Analysis, prober: NodeId, by_index: &mut [RecordCounts]) {
+    let ops = || analysis.history.ops().iter().filter(|op| op.node != prober);
+    if !ops().any(|op| matches!(op.kind, OpKind::Failed { .. })) {
+        return;
+    }
+    let mut sends = ById::default();
+    let mut by_value = SortedMap::<ValueRef, Failures>::new();
+    for op in ops() {
         match op.kind {
-            OpKind::Send { id, value, .. } => _ = values.insert((op.node, id), value),
-            OpKind::Failed { id, .. } if let Some(&value) = values.get(&(op.node, id)) => {
-                failures.entry(value).or_default()[0] += 1
+            OpKind::Send { id, partition, value, .. } => _ = sends.insert((op.node, id), (partition, value)),
+            OpKind::Failed { id, .. } if let Some(&(partition, value)) = sends.get(&(op.node, id)) => {
+                by_index[partition.index()].failed += 1;
+                by_value.entry(value).or_insert(Failures { partition, failed: 0, copies: 0 }).failed += 1;
             }
             _ => {}
         }
     }
     for read in analysis.reads.iter().filter(|read| read.value != ValueRef::NULL) {
-        if let Some([_, copies]) = failures.get_mut(&read.value) {
-            *copies += 1;
+        if let Some(failures) = by_value.get_mut(&read.value) {
+            failures.copies += 1;
         }
     }
-    let written = failures.iter().filter_map(|(value, [failed, copies])| {
-        let sends = analysis.sends(*value).filter(|sends| !sends.aborted)?;
-        Some(u64::from(copies.saturating_sub(sends.count.saturating_sub(*failed)).min(*failed)))
-    });
-    written.sum()
+    for (value, Failures { partition, failed, copies }) in by_value {
+        let Some(sends) = analysis.sends(value).filter(|sends| !sends.aborted) else { continue };
+        let other_sends = sends.count.saturating_sub(failed);
+        by_index[partition.index()].failed_but_written += u64::from(copies.saturating_sub(other_sends).min(failed));
+    }
 }
 
-/// The records that the auditor has read more often than their value was sent.
-fn surplus(analysis: &Analysis, prober: NodeId) -> u64 {
+/// Counts the records that the auditor has read more often than their value was sent, by the index of their partition.
+fn count_surplus(analysis: &Analysis, prober: NodeId, by_index: &mut [RecordCounts]) {
     let has_repeats = analysis.audited.as_ref().is_some_and(|values| values.len() < analysis.final_reads.len());
     if !has_repeats {
-        return 0;
+        return;
     }
     let with_value = analysis.final_reads.iter().filter(|read| read.value != ValueRef::NULL);
     let mut polls = Vec::from_iter(with_value.map(|read| (read.partition, read.value, read.offset)));
     polls.sort();
     polls.dedup();
-    let surplus = polls.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).filter_map(|copies| {
-        let sends = analysis.sends(copies[0].1).filter(|sends| sends.producer != prober)?;
-        (copies.len() as u64).checked_sub(sends.count.into())
-    });
-    surplus.sum()
+    for copies in polls.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
+        let (partition, value, _) = copies[0];
+        let Some(sends) = analysis.sends(value).filter(|sends| sends.producer != prober) else { continue };
+        by_index[partition.index()].duplicated += (copies.len() as u64).saturating_sub(sends.count.into());
+    }
 }

@@ -73,7 +73,8 @@ impl Results {
 
     /// Whether there is nothing to report but counts of records that are in order.
     fn is_plain(&self) -> bool {
-        self.violations.is_empty() && self.excused.is_empty() && self.sends.lost == 0 && self.sends.reordered == 0
+        let sends = self.sends.total();
+        self.violations.is_empty() && self.excused.is_empty() && sends.lost == 0 && sends.reordered == 0
     }
 
     fn add(&mut self, other: Results) {
@@ -238,7 +239,7 @@ impl<'a> Judge<'a> {
         let promises = self.promises;
         results.run(OffsetLookup, |found, excused| offset_lookup::check(analysis, promises, found, excused));
         results.run(AbortedRead, |found, _| aborted_read::check(analysis, promises, found));
-        results.accounts = self.readers.accounts(analysis);
+        results.accounts = self.readers.accounts(analysis, self.prober);
         let steps = polls::steps(analysis, promises);
         results.run(PollSkip, |found, excused| poll_skip::check(analysis, &steps, found, excused));
         results.run(NonmonotonicPoll, |found, excused| nonmonotonic_poll::check(analysis, &steps, found, excused));

@@ -61,7 +61,7 @@ pub(super) fn check(
 /// A record that a producer with `acks=0` has reported as sent.
 pub(super) struct SentWithoutAcks {
     pub(super) producer: NodeId,
-    partition: PartitionRef,
+    pub(super) partition: PartitionRef,
     /// `None` if the history lacks its send.
     value: Option<ValueRef>,
     at: Time,

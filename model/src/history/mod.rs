@@ -62,9 +62,9 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
 use crate::{CycleStep, Excuses, Kept, Names, Property, Truth, Violation};
-pub use accounts::Account;
+pub use accounts::{Account, ReadCounts};
 use clients::Clients;
-pub use counts::{LostRecords, SendCounts};
+pub use counts::{LostRecords, RecordCounts, SendCounts};
 pub use exactly_once::{Pipeline, processed};
 pub use excerpt::Excerpt;
 use judge::Judge;

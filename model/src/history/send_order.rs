@@ -224,8 +224,8 @@ fn excuse(analysis: &Analysis, source: Source, partition: PartitionRef, pair: [(
     [late, early].iter().find_map(|record| analysis.excuse_naming(Property::SendOrder, record)).or_else(in_new_topic)
 }
 
-/// The records whose first copy is behind one that their producer has sent later, whatever it was promised.
-pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: NodeId) -> u64 {
+/// The partition of each record whose first copy is behind one that their producer has sent later, whatever it was promised.
+pub(super) fn overtaken(analysis: &Analysis, promises: &Promises, prober: NodeId) -> Vec<PartitionRef> {
     let log = match promises.auditor {
         Some(_) => Vec::from_iter(analysis.final_reads.iter().map(|read| (read.partition, read.offset, read.value))),
         None => {
@@ -237,7 +237,7 @@ pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: 
             Vec::from_iter(analysis.known.iter().copied().filter(|one| !unclear.contains(&one.0)))
         }
     };
-    let (mut sent, mut newest, mut overtaken) = (sent(analysis), IndexedMap::new(), 0);
+    let (mut sent, mut newest, mut overtaken) = (sent(analysis), IndexedMap::new(), Vec::new());
     for (partition, _, value) in log {
         let known = std::mem::replace(&mut sent[analysis.history.values().place(value)], Sent::Never);
         let Sent::Once(source, id) = known else { continue };
@@ -246,7 +246,9 @@ pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: 
             let first = analysis.places.partition_point(|one| (one.0, one.1) < (partition, value));
             !analysis.is_deleted(partition, analysis.places[first].2)
         };
-        overtaken += u64::from(id < *newest && source.0 != prober && is_first_copy());
+        if id < *newest && source.0 != prober && is_first_copy() {
+            overtaken.push(partition);
+        }
         *newest = id.max(*newest);
     }
     overtaken

@@ -6,7 +6,9 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
+use super::samples::Source;
 use super::{Objectives, OtherWait, PROMPT, WaitKind, Write};
+use crate::{Focus, Names};
 
 /// The longest start of a client that counts as no wait. The first transactional producer waits until `__transaction_state` is
 /// created, which it would not do in a running cluster.
@@ -63,13 +65,38 @@ pub struct BlockedCall {
     pub length: Span,
 }
 
+/// What some applications have suffered outside their sends.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ApplicationHarm {
+    /// The longest call, if it took more than 0.5 s.
+    pub blocked: Option<BlockedCall>,
+    /// The clients that could not go on, and had to be replaced.
+    pub failed_clients: u64,
+    /// The records that had been due for too long when their application stopped without sending them.
+    pub unsent: u64,
+}
+
+impl ApplicationHarm {
+    fn add(&mut self, other: &ApplicationHarm) {
+        self.failed_clients += other.failed_clients;
+        self.unsent += other.unsent;
+        if let Some(call) = other.blocked {
+            self.note_call(call);
+        }
+    }
+
+    /// Keeps a call if it is the longest that was not prompt.
+    fn note_call(&mut self, call: BlockedCall) {
+        if call.length > self.blocked.map_or(PROMPT, |longest| longest.length) {
+            self.blocked = Some(call);
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Applications {
     all: IndexedMap<NodeId, Application>,
     pub(super) first_fault: Option<Time>,
-    pub(super) longest_call: Option<BlockedCall>,
-    pub(super) failed_clients: u64,
-    pub(super) unsent: u64,
 }
 
 #[derive(Debug, Default)]
@@ -90,6 +117,7 @@ struct Application {
     /// Since when its records have waited for a partition, if all since then have failed without one.
     unplaced_since: Option<Time>,
     has_failed: bool,
+    harm: ApplicationHarm,
     /// Whether it makes calls that wait, as a transactional producer does. Otherwise it passes on each record when it is due.
     has_calls: bool,
 }
@@ -129,18 +157,30 @@ impl Objectives {
             }
             AppEvent::GaveUp => self.give_up(at, node),
             AppEvent::ClientFailed => {
-                self.applications.failed_clients += u64::from(!std::mem::replace(&mut app.has_failed, true));
+                if !app.has_failed {
+                    app.has_failed = true;
+                    app.harm.failed_clients += 1;
+                }
             }
         }
     }
 
-    fn end_call(&mut self, at: Time, node: NodeId, (call, began): (AppCall, Time)) {
-        let app = &self.applications.all[&node];
-        let since = began.max(app.measured_from(at, self.applications.first_fault)).min(at);
-        let length = at.since(since);
-        if length > self.applications.longest_call.map_or(PROMPT, |longest| longest.length) {
-            self.applications.longest_call = Some(BlockedCall { node, call, since, length });
+    /// The harm to the applications that write to a topic or belong to a group, or to all.
+    pub(super) fn harm_to_applications(&self, focus: &Focus, names: &Names) -> ApplicationHarm {
+        let mut harm = ApplicationHarm::default();
+        for (node, app) in self.applications.all.iter() {
+            let group = self.members.get(node).map(|group| group.as_str());
+            if focus.has_group(group) && focus.has_partition(app.partition, names) {
+                harm.add(&app.harm);
+            }
         }
+        harm
+    }
+
+    fn end_call(&mut self, at: Time, node: NodeId, (call, began): (AppCall, Time)) {
+        let Some(app) = self.applications.all.get_mut(&node) else { return };
+        let since = began.max(app.measured_from(at, self.applications.first_fault)).min(at);
+        app.harm.note_call(BlockedCall { node, call, since, length: at.since(since) });
         // The records of a transaction are not written until it has committed. The commit first waits for their sends, which
         // are measured already. The requests of a program do not say which of its producers commits.
         let written_last = || self.partitions.iter().max_by_key(|(_, one)| one.acknowledged).map(|(id, _)| id);
@@ -160,28 +200,34 @@ impl Objectives {
         if let Some(first) = all.front() {
             self.add_outage(id, from.max(completed).max(*first), at);
         }
+        let logged_before = self.log.others.len();
         for due in all {
             let wait = OtherWait { node, is_commit: false, partition: id, since: due.max(from).min(at), until: at };
-            self.applications.unsent += u64::from(self.add_slow_write(wait));
+            self.add_slow_write(wait);
+        }
+        if let Some(app) = self.applications.all.get_mut(&node) {
+            app.harm.unsent += (self.log.others.len() - logged_before) as u64;
         }
     }
 
-    /// Counts a wait like a send, if it is not prompt: a short one must not improve a percentile. Returns whether it counts.
-    fn add_slow_write(&mut self, wait: OtherWait) -> bool {
+    /// Counts a wait like a failed send, in each figure for which it is long enough: a short one must not improve a percentile
+    /// or lower the availability.
+    fn add_slow_write(&mut self, wait: OtherWait) {
         let took = wait.until.since(wait.since);
-        let is_slow = took > PROMPT;
-        if is_slow {
-            let write = Write { partition: wait.partition, since: wait.since, took, is_acknowledged: false };
-            self.add_latency(write);
-            self.add_availability(write);
-            self.log.others.push(wait);
+        if took <= PROMPT.min(self.available_within) {
+            return;
         }
-        is_slow
+        let write = Write { partition: wait.partition, since: wait.since, took, is_acknowledged: false };
+        self.add_latency(write);
+        if took > self.available_within {
+            self.add_availability(write);
+        }
+        self.log.others.push(wait);
     }
 
     fn add_outage(&mut self, id: TopicIdPartition, since: Time, until: Time) {
         if since < until {
-            self.outage.add(since, until.since(since).0, Some(id), None);
+            self.outage.add(since, until.since(since).0, Source::of_partition(id));
             self.long.add(WaitKind::Write, id, since, until);
             self.log.add_outage(id, since, until);
         }

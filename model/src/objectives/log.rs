@@ -25,7 +25,7 @@ pub struct WaitLog {
     pub group_starts: SortedMap<Str, Time>,
 }
 
-/// A wait of more than 0.5 s that is no send.
+/// A wait that is no send, and that is too long to be prompt or available.
 #[derive(Clone, Copy, Debug)]
 pub struct OtherWait {
     /// The client.

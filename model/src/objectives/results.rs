@@ -2,8 +2,8 @@
 
 use tribunal_contract::{Span, Time};
 
-use super::samples::{Sample, Samples, Worst};
-use super::{Measure, Measured, Objective, PROMPT, Reader};
+use super::samples::{Sample, Selection, Source};
+use super::{Measure, Measured, Objective, PROMPT, Reader, Wait};
 use crate::{Entity, Names, Subject, Violation};
 
 /// The most points of a measure over time.
@@ -11,36 +11,37 @@ const POINTS: u64 = 160;
 
 impl Objective {
     /// Compares the samples of a run with the objective.
-    pub(super) fn measured(self, samples: &Samples, names: &Names) -> Measured {
+    pub(super) fn measured(&self, samples: &Selection<'_>, longest_wait: Option<Wait>, names: &Names) -> Measured {
         let mut all = Vec::from_iter(samples.iter());
         all.sort_unstable();
         let value = self.measure.of(&all);
         let is_missed = if self.measure.is_least() { value < self.allowed } else { value > self.allowed };
         let worst = self.measure.worst_of(&all);
-        let violation = match worst {
-            Some(worst) if is_missed => Some(self.miss(value, worst, &samples.worst, names)),
+        let violation = match (worst, samples.worst()) {
+            (Some(worst), Some(whose)) if is_missed => Some(self.miss(value, worst, &whose.source, names)),
             _ => None,
         };
         let onset = worst.map_or(Time(0), |worst| self.measure.onset(&all, worst));
         Measured {
-            objective: self,
+            objective: self.clone(),
             cases: all.len() as u64,
             value,
             series: self.measure.series(&all),
             onset,
+            longest_wait,
             violation,
         }
     }
 
     /// The violation of a run whose measure is `value`. `worst` gives its time, and `whose` its partition or reader.
-    fn miss(self, value: u64, worst: Sample, whose: &Worst, names: &Names) -> Violation {
+    fn miss(&self, value: u64, worst: Sample, whose: &Source, names: &Names) -> Violation {
         let measure = self.measure;
         let (value, unit) = measure.shown(value);
         let (allowed, _) = measure.shown(self.allowed);
         let bound = if measure.is_least() { "at least" } else { "at most" };
         let detail = format!(
             "{}: measured {value} {unit}, allowed {bound} {allowed} {unit}; worst at {} s{}",
-            measure.name(),
+            self.name(),
             names.seconds(worst.at),
             whose.place(names)
         );
@@ -90,14 +91,15 @@ impl Measure {
     }
 }
 
-impl Worst {
-    /// The end of a sentence that names the reader, the partition or the topic. Empty if none is known.
+impl Source {
+    /// The end of a sentence that names the partition, the topic or the reader. Empty if none is known.
     fn place(&self, names: &Names) -> String {
-        match (&self.reader, self.partition) {
-            (Some(Reader::Group(group)), _) => format!(" in group {group}"),
-            (Some(Reader::Alone(node)), _) => format!(" for {}", names.of_node(*node)),
-            (None, Some(id)) if id.partition >= 0 => format!(" on {}", names.of_partition(id)),
-            (None, id) => id.and_then(|id| names.of_topic(id)).map_or(String::new(), |topic| format!(" on {topic}")),
+        match (self.partition, &self.reader) {
+            (Some(id), _) if id.partition >= 0 => format!(" on {}", names.of_partition(id)),
+            (Some(id), _) => names.of_topic(id).map_or(String::new(), |topic| format!(" on {topic}")),
+            (None, Some(Reader::Group(group))) => format!(" in group {group}"),
+            (None, Some(Reader::Alone(node))) => format!(" for {}", names.of_node(*node)),
+            (None, None) => String::new(),
         }
     }
 }

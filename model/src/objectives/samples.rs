@@ -2,9 +2,11 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, Time};
+use tribunal_protocol::{Str, Uuid};
 
 use super::Reader;
 use crate::packed::{Packed, Row, TimedOffset};
+use crate::{Focus, Names};
 
 /// A value of a measure, and the time at which it began to build up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,49 +25,143 @@ impl Row<2> for Sample {
     }
 }
 
-/// The worst case of a measure.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Worst {
-    pub(super) sample: Sample,
+/// Where a sample was taken.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    /// `None` for a sample that is about all topics of its reader.
+    topic: Option<Uuid>,
     pub(super) partition: Option<TopicIdPartition>,
+    /// `None` for a sample of writes.
     pub(super) reader: Option<Reader>,
 }
 
-/// The samples of one measure.
-#[derive(Clone, Debug)]
-pub(super) struct Samples {
-    /// `None` if no objective limits the measure, so that only its worst case is of interest.
-    all: Option<Packed<Sample, 2>>,
-    pub(super) worst: Worst,
+impl Source {
+    /// The writes to a partition.
+    #[inline]
+    pub(super) fn of_partition(id: TopicIdPartition) -> Source {
+        Source { topic: Some(id.topic), partition: Some(id), reader: None }
+    }
+
+    /// A reader in one partition.
+    pub(super) fn of_reading(reader: Reader, id: TopicIdPartition) -> Source {
+        Source { reader: Some(reader), ..Source::of_partition(id) }
+    }
+
+    /// A reader in one topic, or in all its topics.
+    pub(super) fn of_reader(reader: Reader, topic: Option<Uuid>) -> Source {
+        Source { topic, partition: None, reader: Some(reader) }
+    }
+
+    /// A group in all its topics.
+    pub(super) fn of_group(group: &Str) -> Source {
+        Source::of_reader(Reader::Group(group.clone()), None)
+    }
 }
 
+/// The worst case of a measure.
+#[derive(Clone, Debug)]
+pub(super) struct Worst {
+    pub(super) sample: Sample,
+    pub(super) source: Source,
+}
+
+/// The samples of one measure, apart for each topic and reader.
+#[derive(Clone, Debug)]
+pub(super) struct Samples {
+    keeps_all: bool,
+    streams: SortedMap<Option<Uuid>, SortedMap<Option<Reader>, Stream>>,
+}
+
+/// The samples of one topic and one reader.
+#[derive(Clone, Debug)]
+pub(super) struct Stream {
+    /// `None` if no objective limits the measure, so that only its sums and its worst case are of interest.
+    all: Option<Packed<Sample, 2>>,
+    count: u64,
+    sum: u64,
+    worst: Option<Worst>,
+}
+
+/// The samples of a measure that belong to one [`Focus`].
+pub(super) struct Selection<'s>(Vec<&'s Stream>);
+
 impl Samples {
-    /// No samples yet. Unless it `keeps_all`, it remembers only the worst one.
+    /// No samples yet. Unless it `keeps_all`, it remembers only their sums and the worst ones.
     pub(super) fn new(keeps_all: bool) -> Samples {
-        Samples { all: keeps_all.then(Packed::new), worst: Worst::default() }
+        Samples { keeps_all, streams: SortedMap::new() }
     }
 
     /// Adds a sample. The first one with the greatest value is the worst.
     #[inline]
-    pub(super) fn add(&mut self, at: Time, value: u64, partition: Option<TopicIdPartition>, reader: Option<&Reader>) {
-        let sample = Sample { at, value };
-        self.keep(sample);
-        if value > self.worst.sample.value {
-            self.worst = Worst { sample, partition, reader: reader.cloned() };
-        }
+    pub(super) fn add(&mut self, at: Time, value: u64, source: Source) {
+        let stream = self.stream(&source);
+        stream.keep(Sample { at, value });
+        stream.offer_as_worst(Sample { at, value }, source);
     }
 
+    /// The stream of a source, which is added if it is new.
+    #[inline]
+    pub(super) fn stream(&mut self, source: &Source) -> &mut Stream {
+        let empty = || Stream { all: self.keeps_all.then(Packed::new), count: 0, sum: 0, worst: None };
+        self.streams.entry(source.topic).or_default().entry(source.reader.clone()).or_insert_with(empty)
+    }
+
+    /// The samples of a topic, of a group, or of the whole cluster.
+    pub(super) fn select(&self, focus: &Focus, names: &Names) -> Selection<'_> {
+        let of_topics = match &focus.topic {
+            Some(topic) => Vec::from_iter(names.ids_of(topic).filter_map(|id| self.streams.get(&Some(id)))),
+            None => Vec::from_iter(self.streams.values()),
+        };
+        let mut selected = Vec::new();
+        for (reader, stream) in of_topics.into_iter().flatten() {
+            if focus.has_group(reader.as_ref().and_then(Reader::group)) {
+                selected.push(stream);
+            }
+        }
+        Selection(selected)
+    }
+}
+
+impl Stream {
     /// Adds a sample, and leaves the worst case as it is.
     #[inline]
     pub(super) fn keep(&mut self, sample: Sample) {
+        self.count += 1;
+        self.sum = self.sum.saturating_add(sample.value);
         if let Some(all) = &mut self.all {
             all.push(sample);
         }
     }
 
-    /// The kept samples, in the order in which they were added.
+    /// Makes a sample the worst case, unless an earlier one is at least as great.
+    #[inline]
+    pub(super) fn offer_as_worst(&mut self, sample: Sample, source: Source) {
+        if self.worst.as_ref().is_none_or(|worst| worst.sample.value < sample.value) {
+            self.worst = Some(Worst { sample, source });
+        }
+    }
+}
+
+impl Selection<'_> {
+    /// The kept samples, in no particular order.
     pub(super) fn iter(&self) -> impl Iterator<Item = Sample> {
-        self.all.iter().flat_map(Packed::iter)
+        self.0.iter().filter_map(|stream| stream.all.as_ref()).flat_map(Packed::iter)
+    }
+
+    /// The number of samples, whether or not they are kept.
+    pub(super) fn count(&self) -> u64 {
+        self.0.iter().map(|stream| stream.count).sum()
+    }
+
+    /// The sum of their values.
+    pub(super) fn sum(&self) -> u64 {
+        self.0.iter().fold(0, |sum, stream| sum.saturating_add(stream.sum))
+    }
+
+    /// The greatest worst case, and among equals the earliest.
+    pub(super) fn worst(&self) -> Option<&Worst> {
+        let all = self.0.iter().filter_map(|stream| stream.worst.as_ref());
+        all.min_by_key(|worst| (std::cmp::Reverse(worst.sample.value), worst.sample.at))
     }
 }
 
@@ -111,15 +207,17 @@ pub(super) struct FirstPoll {
     pub(super) at: Time,
     /// The time from which that reader is measured.
     pub(super) measured_from: Time,
+    /// The number of that reader.
+    pub(super) reader: usize,
 }
 
-impl Row<3> for FirstPoll {
-    fn to_numbers(self) -> [i64; 3] {
-        [self.offset, self.at.0 as i64, self.measured_from.0 as i64]
+impl Row<4> for FirstPoll {
+    fn to_numbers(self) -> [i64; 4] {
+        [self.offset, self.at.0 as i64, self.measured_from.0 as i64, self.reader as i64]
     }
 
-    fn from_numbers([offset, at, measured_from]: [i64; 3]) -> FirstPoll {
-        FirstPoll { offset, at: Time(at as u64), measured_from: Time(measured_from as u64) }
+    fn from_numbers([offset, at, measured_from, reader]: [i64; 4]) -> FirstPoll {
+        FirstPoll { offset, at: Time(at as u64), measured_from: Time(measured_from as u64), reader: reader as usize }
     }
 }
 

@@ -5,7 +5,36 @@ use std::collections::VecDeque;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
-use super::{BlockedCall, MILLION, Measure, Objectives, PROMPT, Partition, Reader, Worst};
+use super::lags::{LagHandle, Lags};
+use super::samples::{Samples, Source};
+use super::{ApplicationHarm, MILLION, Measure, Objectives, PROMPT, Partition, Reader};
+use crate::{Focus, Names};
+
+/// The figures of the waits in a cluster, a topic or a group. Each is `None` without a sample.
+#[derive(Clone, Copy, Debug)]
+pub struct WaitFigures {
+    /// The longest time in which a partition acknowledged nothing while a record waited.
+    pub outage: Option<Wait>,
+    /// The longest time in which a reader got nothing from a partition although a record had been sent to it.
+    pub stall: Option<Wait>,
+    /// The p50 and p99 of the time from a send to its outcome.
+    pub send: Option<[Span; 2]>,
+    /// The sends that count as available or as unavailable.
+    pub sends: u64,
+    /// Those of them that were acknowledged in time.
+    pub available_sends: u64,
+    /// The most acknowledged records that a reader had yet to poll, of those written since it began.
+    pub lag: Option<u64>,
+    /// What the applications have suffered outside their sends.
+    pub applications: ApplicationHarm,
+}
+
+impl WaitFigures {
+    /// The share of the sends that were acknowledged in time, in parts per million.
+    pub fn availability(&self) -> Option<u64> {
+        (self.available_sends * MILLION).checked_div(self.sends)
+    }
+}
 
 /// The waits of a run's workload. Each is `None` without a sample.
 #[derive(Clone, Debug)]
@@ -14,20 +43,10 @@ pub struct Waits {
     pub outage: Option<Wait>,
     /// The longest time in which a reader got nothing from a partition although a record had been sent to it.
     pub stall: Option<Wait>,
-    /// The p50 and p99 of the time from a send to its outcome.
-    pub send: Option<[Span; 2]>,
-    /// The share of the sends that were acknowledged within 0.5 s, in parts per million.
-    pub availability: Option<u64>,
-    /// The most acknowledged records that a reader had yet to poll, of those written since it began.
-    pub lag: Option<u64>,
     /// The longest wait of each kind in each partition, if it took more than 3 s.
     pub long: Vec<(WaitKind, Wait)>,
     /// The longest call of an application, if it took more than 0.5 s.
-    pub blocked: Option<BlockedCall>,
-    /// The clients that could not go on, and had to be replaced.
-    pub failed_clients: u64,
-    /// The records that had been due for more than 0.5 s when their application stopped without sending them.
-    pub unsent: u64,
+    pub blocked: Option<super::BlockedCall>,
     /// The sends that took long enough to explain an outage or a missed objective, in the order of their ends.
     pub slow: Vec<SlowSend>,
 }
@@ -99,31 +118,35 @@ pub(super) struct Reading {
     position: i64,
     /// The offsets from there on that were acknowledged since it began, in order. The backlog at its start would hide that of a fault.
     unpolled: VecDeque<i64>,
-    /// The place of its reader among the lags.
-    number: usize,
+    lags: LagHandle,
+    /// Its longest stall so far.
+    longest_stall: Option<Span>,
 }
 
 impl Reading {
-    fn lower_lag(&mut self, position: i64, lags: &mut [u64]) {
+    fn lower_lag(&mut self, position: i64, lags: &mut Lags) {
         self.position = self.position.max(position);
         while self.unpolled.pop_front_if(|offset| *offset < position).is_some() {
-            lags[self.number] -= 1;
+            lags.lower(self.lags);
         }
+    }
+
+    /// Whether a stall of this length can change a figure or explain a finding.
+    fn is_notable(&self, stall: Span) -> bool {
+        self.longest_stall.is_none_or(|longest| stall > longest.min(PROMPT))
     }
 }
 
 impl Partition {
-    /// A record of the workload has got this offset. Returns the greatest lag of the partition's readers then.
-    pub(super) fn raise_lag(&mut self, offset: i64, lags: &mut [u64]) -> Option<u64> {
-        let raised = self.readers.values_mut().filter(|reading| reading.position <= offset).map(|reading| {
+    /// A record of the workload has got this offset.
+    pub(super) fn raise_lag(&mut self, offset: i64, lags: &mut Lags) {
+        for reading in self.readers.values_mut().filter(|reading| reading.position <= offset) {
             // After a loss, a record takes the place of the lost one.
             if let Err(place) = reading.unpolled.binary_search(&offset) {
                 reading.unpolled.insert(place, offset);
-                lags[reading.number] += 1;
+                lags.raise(reading.lags);
             }
-            lags[reading.number]
-        });
-        raised.max()
+        }
     }
 }
 
@@ -136,33 +159,35 @@ impl Objectives {
     pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64, is_reset: bool) {
         let reader = self.reader(node);
         let partition = self.partitions.get_or_default(id);
-        let number = *self.numbers.entry(reader).or_insert(self.new_lag.len());
-        self.new_lag.resize(self.numbers.len(), 0);
+        let number = self.new_lags.number(reader);
+        let lags = self.new_lags.handle(number, id.topic);
         let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
         let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
-        let first = Reading { last, next_send: None, position: offset, unpolled: VecDeque::new(), number };
+        let first =
+            Reading { last, next_send: None, position: offset, unpolled: VecDeque::new(), lags, longest_stall: None };
         let reading = partition.readers.entry(number).or_insert(first);
-        reading.lower_lag(offset, &mut self.new_lag);
+        reading.lower_lag(offset, &mut self.new_lags);
         if is_reset {
             reading.position = offset;
         }
-        self.peak_lag.get_or_insert(0);
     }
 
     /// The reader with this number has polled an offset.
     pub(super) fn end_stall(&mut self, at: Time, reader: usize, id: TopicIdPartition, offset: i64) {
         let partition = self.partitions.get_or_default(id);
         let Some(reading) = partition.readers.get_mut(&reader) else { return };
-        reading.lower_lag(offset + 1, &mut self.new_lag);
+        reading.lower_lag(offset + 1, &mut self.new_lags);
         let (last, next_send) = (std::mem::replace(&mut reading.last, at), reading.next_send.take());
-        if self.stall.is_some_and(|longest| at.since(last) <= longest.length.min(LONG)) {
+        if !reading.is_notable(at.since(last)) {
             return;
         }
         let Some(sent) = next_send.into_iter().chain(partition.sent.get(offset)).min() else { return };
         let since = sent.max(last);
-        self.long.add(WaitKind::Read, id, since, at);
-        if self.stall.is_none_or(|longest| longest.length < at.since(since)) {
-            self.stall = Some(Wait { partition: id, since, length: at.since(since) });
+        let stall = at.since(since);
+        if reading.is_notable(stall) {
+            reading.longest_stall = reading.longest_stall.max(Some(stall));
+            self.long.add(WaitKind::Read, id, since, at);
+            self.stall.add(since, stall.0, Source::of_reading(self.new_lags.reader(reader).clone(), id));
         }
     }
 
@@ -182,7 +207,8 @@ impl Objectives {
     #[inline]
     pub(super) fn is_slow(&self, took: Span) -> bool {
         let is_time = |measure| matches!(measure, Measure::Latency(_) | Measure::Delivery(_) | Measure::Outage);
-        took > PROMPT || self.objectives.iter().any(|one| is_time(one.measure) && took.0 > one.allowed / 2)
+        took > PROMPT.min(self.available_within)
+            || self.objectives.iter().any(|one| is_time(one.measure) && took.0 > one.allowed / 2)
     }
 
     /// When the oldest record without an outcome entered a batch.
@@ -196,22 +222,41 @@ impl Objectives {
     }
 
     /// The waits of a run that ends at `end`. A send without an outcome counts with the time until then.
-    pub fn waits(&mut self, end: Time) -> Waits {
+    pub fn waits(&mut self, end: Time, names: &Names) -> Waits {
         self.complete_all(end);
-        let Worst { sample, partition, .. } = self.outage.worst;
-        let mut latencies = Vec::from_iter(self.latency.iter().map(|sample| sample.value));
+        let cluster = Focus::default();
         Waits {
-            outage: partition.map(|partition| Wait { partition, since: sample.at, length: Span(sample.value) }),
-            stall: self.stall,
-            availability: (self.prompt_sends * MILLION).checked_div(self.counted_sends),
-            blocked: self.applications.longest_call,
-            failed_clients: self.applications.failed_clients,
-            unsent: self.applications.unsent,
+            outage: longest(&self.outage, &cluster, names),
+            stall: longest(&self.stall, &cluster, names),
+            blocked: self.harm_to_applications(&cluster, names).blocked,
             slow: self.slow.clone(),
-            lag: self.peak_lag,
             long: self.long.0.iter().map(|((kind, _), wait)| (*kind, *wait)).collect(),
-            send: (!latencies.is_empty())
-                .then(|| [500, 990].map(|rank| Span(Measure::Latency(rank).of_values(&mut latencies)))),
         }
     }
+
+    /// A function that gives the figures of any topic or group. [`Objectives::waits`] must have ended the open sends.
+    pub fn figures(&self, names: &Names) -> impl Fn(&Focus) -> WaitFigures {
+        let peak_lags = self.new_lags.peaks();
+        move |focus| {
+            let mut latencies = Vec::from_iter(self.latency.select(focus, names).iter().map(|sample| sample.value));
+            let available = self.available.select(focus, names);
+            WaitFigures {
+                outage: longest(&self.outage, focus, names),
+                stall: longest(&self.stall, focus, names),
+                send: (!latencies.is_empty())
+                    .then(|| [500, 990].map(|rank| Span(Measure::Latency(rank).of_values(&mut latencies)))),
+                sends: available.count(),
+                available_sends: available.sum(),
+                lag: peak_lags.select(focus, names).worst().map(|worst| worst.sample.value),
+                applications: self.harm_to_applications(focus, names),
+            }
+        }
+    }
+}
+
+/// The longest of the waits of a topic, a group or the cluster.
+pub(super) fn longest(waits: &Samples, focus: &Focus, names: &Names) -> Option<Wait> {
+    let selection = waits.select(focus, names);
+    let worst = selection.worst()?;
+    Some(Wait { partition: worst.source.partition?, since: worst.sample.at, length: Span(worst.sample.value) })
 }

@@ -189,7 +189,7 @@ fn figures_count_overtaken_records_and_failed_sends_in_the_log() {
     run.tell(STRONG, [sent(0, "a"), sent(1, "b"), sent(2, "c"), sent(3, "d"), failed(2), failed(3)]);
     run.tell(AUDITOR, ["c", "a", "b", "a"].iter().zip(0..).map(|(value, offset)| polled(offset, value)));
     let promises = Promises { auditor: Some(NodeId(AUDITOR)), ..Promises::default() };
-    let counts = run.0.history.count_sends(&promises, &names(), None, NodeId(AUDITOR - 1));
+    let counts = run.0.history.count_sends(&promises, &names(), None, NodeId(AUDITOR - 1)).total();
     assert_eq!((counts.reordered, counts.failed, counts.failed_but_written, counts.duplicated), (2, 2, 1, 1));
 }
 
@@ -204,6 +204,6 @@ fn a_record_between_lost_ones_has_overtaken_none() {
     run.tell(2, [append(0, 1)]);
     write(&mut run, STRONG, (2, 1), 1, "c");
     let truth = Some(run.0.invariants.truth());
-    let counts = run.0.history.count_sends(&Promises::default(), &names(), truth, NodeId(AUDITOR));
+    let counts = run.0.history.count_sends(&Promises::default(), &names(), truth, NodeId(AUDITOR)).total();
     assert_eq!((counts.lost, counts.reordered), (2, 0));
 }

@@ -22,6 +22,9 @@ pub struct Answer {
     /// When a limit, a violation, a failed program or `--until` ended the run before its last phase, in seconds since the workload's zero.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_s: Option<f64>,
+    /// Whether the scenario has an objective. Without one, no wait fails a run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_objectives: bool,
     /// One for each cause that fails the run, the worst harm first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
@@ -55,6 +58,13 @@ pub struct Answer {
 }
 
 impl Answer {
+    /// For a run that has passed with a low availability: the sentence that says why that has not failed it.
+    pub fn unjudged_availability(&self) -> Option<&'static str> {
+        const LOW: f64 = 0.99;
+        let is_low = self.figures.as_ref()?.availability? < LOW;
+        (is_low && !self.has_objectives).then_some("no objective is set, so PASS does not judge the availability")
+    }
+
     /// The errors of failed operations on one line, if there are any.
     pub fn errors_line(&self) -> Option<String> {
         let failed = self.errors.iter().filter(|error| error.failed);

@@ -14,6 +14,9 @@ pub struct Conditions {
     /// Whose timeout, its name in Kafka, and its milliseconds.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timeouts: Vec<(String, String, u64)>,
+    /// The time within which a send counts as available, if the scenario gives one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub available_within_s: Option<f64>,
     /// The objectives of the scenario.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<ObjectiveRecord>,

@@ -1,10 +1,16 @@
-//! The key figures of a run, and of several seeds.
+//! The key figures of a run, and of each of its topics and groups.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::StableSort;
 
-use crate::thousands;
 use crate::words::{count, duration, percent};
+use crate::{Scope, thousands};
+
+/// A terminal has a line for this many topics, and for as many groups.
+const MOST_LINES: usize = 6;
 
 /// What the clients of a run's workload experienced. Times are seconds since the workload's zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -23,9 +29,15 @@ pub struct KeyFigures {
     /// The failed sends whose records are in the log all the same.
     #[serde(skip_serializing_if = "is_zero")]
     pub failed_but_written: u64,
-    /// The share of the sends that were acknowledged within 0.5 s, from 0 to 1.
+    /// The share of the sends that were acknowledged within the scenario's `available_within`, from 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub availability: Option<f64>,
+    /// The sends that count as available or as unavailable.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub sends: u64,
+    /// Those of them that failed or took too long.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unavailable_sends: u64,
     /// The records that a group or consumer polled more than once, added over all of them.
     pub redelivered: u64,
     /// The acknowledged records that a group or consumer went past without processing them, added over all of them. `None` if the
@@ -56,6 +68,45 @@ pub struct KeyFigures {
     /// The topics that no longer exist, although nobody has deleted them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vanished_topics: Vec<String>,
+    /// The lost records of each partition that has any, such as `orders/0`. Only the figures of a whole run have them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub lost_by_partition: BTreeMap<String, u64>,
+    /// The figures of each topic that a client has used. Only the figures of a whole run have them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub topics: BTreeMap<String, KeyFigures>,
+    /// The figures of each consumer group. Only the figures of a whole run have them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<String, GroupFigures>,
+}
+
+/// Those of the [`KeyFigures`] that a consumer group has.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(missing_docs, reason = "each field means what the key figure of its name means")]
+pub struct GroupFigures {
+    pub redelivered: u64,
+    pub skipped: Option<u64>,
+    pub consumer_stall: Option<Outage>,
+    pub peak_lag: Option<u64>,
+    #[serde(skip_serializing_if = "is_zero")]
+    pub replaced_clients: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub blocked_call: Option<BlockedCall>,
+}
+
+impl From<KeyFigures> for GroupFigures {
+    fn from(all: KeyFigures) -> GroupFigures {
+        let KeyFigures { redelivered, skipped, consumer_stall, peak_lag, replaced_clients, blocked_call, .. } = all;
+        GroupFigures { redelivered, skipped, consumer_stall, peak_lag, replaced_clients, blocked_call }
+    }
+}
+
+impl From<GroupFigures> for KeyFigures {
+    fn from(group: GroupFigures) -> KeyFigures {
+        let GroupFigures { redelivered, skipped, consumer_stall, peak_lag, replaced_clients, blocked_call } = group;
+        let others = KeyFigures::default();
+        KeyFigures { redelivered, skipped, consumer_stall, peak_lag, replaced_clients, blocked_call, ..others }
+    }
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -95,14 +146,14 @@ pub struct Outage {
 /// A key figure. Less is better, except for a share.
 pub(crate) struct Figure {
     /// Its name in JSON.
-    key: &'static str,
+    pub(crate) key: &'static str,
     pub(crate) name: &'static str,
-    of: fn(&KeyFigures) -> Option<f64>,
-    kind: Kind,
+    pub(crate) of: fn(&KeyFigures) -> Option<f64>,
+    pub(crate) kind: Kind,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Kind {
+pub(crate) enum Kind {
     /// What became of records.
     Records,
     /// A count that is shown only if it is not zero.
@@ -113,7 +164,7 @@ enum Kind {
     Share,
 }
 
-const FIGURES: [Figure; 17] = [
+pub(crate) const FIGURES: [Figure; 17] = [
     Figure { key: "lost", name: "lost", of: |run| Some(run.lost? as f64), kind: Kind::Records },
     Figure { key: "duplicated", name: "duplicated", of: |run| Some(run.duplicated? as f64), kind: Kind::Records },
     Figure { key: "reordered", name: "reordered", of: |run| Some(run.reordered as f64), kind: Kind::Rare },
@@ -169,7 +220,14 @@ const FIGURES: [Figure; 17] = [
 ];
 
 impl Figure {
-    fn shown(&self, value: f64) -> String {
+    /// Its value in a cluster, a topic or a group. `None` if it was not observed, or if a group has no such figure.
+    pub(crate) fn value(&self, figures: &KeyFigures, scope: &Scope) -> Option<f64> {
+        const OF_GROUPS: [&str; 6] =
+            ["blocked_call_s", "consumer_stall_s", "peak_lag", "redelivered", "replaced_clients", "skipped"];
+        if scope.is_group() && !OF_GROUPS.contains(&self.key) { None } else { (self.of)(figures) }
+    }
+
+    pub(crate) fn shown(&self, value: f64) -> String {
         match self.kind {
             Kind::Seconds => duration(value),
             Kind::Share => percent(value),
@@ -180,12 +238,15 @@ impl Figure {
 
 impl KeyFigures {
     /// The name and the text of each figure that the run has. Rare figures are left out if they are zero.
-    pub(crate) fn named(&self) -> Vec<(&'static str, String)> {
-        let mut named = vec![("acknowledged", thousands(self.acknowledged))];
+    pub(crate) fn named(&self, scope: &Scope) -> Vec<(&'static str, String)> {
+        let mut named = Vec::new();
+        if !scope.is_group() {
+            named.push(("acknowledged", thousands(self.acknowledged)));
+        }
         for figure in &FIGURES {
-            let Some(value) = (figure.of)(self) else {
+            let Some(value) = figure.value(self, scope) else {
                 // Silence about losses would read as if there were none.
-                if figure.key == "lost" {
+                if figure.key == "lost" && !scope.is_group() {
                     named.push((figure.name, "unknown".to_owned()));
                 }
                 continue;
@@ -209,93 +270,88 @@ impl KeyFigures {
         (self.redelivered > 0 || self.skipped.or(self.peak_lag).is_some()).then_some(self.redelivered)
     }
 
-    /// The figures on one line.
+    /// The figures of a whole run on one line.
     pub fn line(&self) -> String {
-        Vec::from_iter(self.named().into_iter().map(|(name, value)| format!("{name} {value}"))).join(" · ")
-    }
-}
-
-/// The key figures of a scenario's runs.
-#[derive(Clone, Debug, Default)]
-pub struct SeedFigures {
-    acknowledged: u64,
-    first: Option<KeyFigures>,
-    /// Each seed, with its value of each figure. NaN stands for none, which keeps millions of runs small.
-    runs: Vec<(u64, [f64; FIGURES.len()])>,
-}
-
-#[derive(Serialize)]
-struct Spread {
-    median: f64,
-    worst: f64,
-    worst_seed: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    total: Option<u64>,
-}
-
-impl SeedFigures {
-    /// Adds a run.
-    pub fn add(&mut self, seed: u64, run: &KeyFigures) {
-        self.first.get_or_insert_with(|| run.clone());
-        self.acknowledged += run.acknowledged;
-        self.runs.push((seed, FIGURES.map(|figure| (figure.of)(run).unwrap_or(f64::NAN))));
+        self.line_as(&Scope::Cluster)
     }
 
-    fn spreads(&self) -> impl Iterator<Item = (&'static Figure, Spread)> {
-        FIGURES.iter().enumerate().filter_map(|(place, figure)| {
-            let values = || self.runs.iter().map(|(_, values)| values[place]).filter(|value| !value.is_nan());
-            let [least, median, most] = range_and_median(values())?;
-            let worst = if figure.kind == Kind::Share { least } else { most };
-            let (seed, _) = self.runs.iter().find(|(_, values)| values[place] == worst)?;
-            let total = matches!(figure.kind, Kind::Records | Kind::Rare).then(|| values().sum::<f64>() as u64);
-            Some((figure, Spread { median, worst, worst_seed: format!("{seed:#x}"), total }))
-        })
+    /// The figures on one line. `scope` says whose they are.
+    pub fn line_as(&self, scope: &Scope) -> String {
+        Vec::from_iter(self.named(scope).into_iter().map(|(name, value)| format!("{name} {value}"))).join(" · ")
     }
 
-    /// The totals of records, and then the median and the worst of each other figure. One run has one line.
+    /// The line of the whole run, and then one for each of the worst topics and groups if it has several.
     pub fn lines(&self) -> Vec<String> {
-        if self.runs.len() < 2 {
-            return self.first.iter().map(KeyFigures::line).collect();
-        }
-        let seeds = count(self.runs.len() as u64, "seed");
-        let mut totals = format!("over {seeds}: acknowledged {}", thousands(self.acknowledged));
-        let mut spreads = Vec::new();
-        for (figure, Spread { median, worst, worst_seed, total }) in self.spreads() {
-            if let Some(total) = total
-                && (figure.kind == Kind::Records || total > 0)
-            {
-                totals += &format!(" · {} {}", figure.name, thousands(total));
-            }
-            // A count that is zero in every run has no spread to show.
-            if total != Some(0) {
-                let (median, worst) = (figure.shown(median), figure.shown(worst));
-                spreads.push(format!("{:<14}  median {median:>7}  worst {worst:>7}  (seed {worst_seed})", figure.name));
-            }
-        }
-        let mut lines = vec![totals];
-        lines.extend(spreads);
-        let unknown_losses = self.runs.iter().filter(|(_, [lost, ..])| lost.is_nan()).count() as u64;
-        if unknown_losses > 0 {
-            lines.push(format!("the losses of {} without final reads are unknown", count(unknown_losses, "run")));
-        }
+        let line = |scope: &Scope| self.of(scope).map(|own| own.line_as(scope)).unwrap_or_default();
+        let mut lines = vec![self.line()];
+        lines.extend(lines_of_parts(&self.distinct_parts(), line));
         lines
     }
-}
 
-impl Serialize for SeedFigures {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        use serde::ser::SerializeMap;
-        let mut map = serializer.serialize_map(None)?;
-        map.serialize_entry("acknowledged", &self.acknowledged)?;
-        self.spreads().try_for_each(|(figure, spread)| map.serialize_entry(figure.key, &spread))?;
-        map.end()
+    /// The figures of a topic or a group of this run. `None` if the run has not measured it.
+    pub fn of(&self, scope: &Scope) -> Option<Cow<'_, KeyFigures>> {
+        match scope {
+            Scope::Cluster => Some(Cow::Borrowed(self)),
+            Scope::Topic(name) => self.topics.get(name).map(Cow::Borrowed),
+            Scope::Group(name) => self.groups.get(name).map(|group| Cow::Owned(group.clone().into())),
+        }
+    }
+
+    /// The topics and then the groups, each with the worst first. Empty for a run with at most one of each, whose figures
+    /// say it all.
+    pub(crate) fn distinct_parts(&self) -> Vec<Scope> {
+        if self.topics.len() <= 1 && self.groups.len() <= 1 {
+            return Vec::new();
+        }
+        let topics = self.topics.keys().cloned().map(Scope::Topic);
+        let mut parts = Vec::from_iter(topics.chain(self.groups.keys().cloned().map(Scope::Group)));
+        sort_worst_first(&mut parts, |scope| self.of(scope).map(|own| own.severity()).unwrap_or_default());
+        parts
+    }
+
+    /// A value that is greater for worse figures.
+    pub(crate) fn severity(&self) -> Severity {
+        let millis = |seconds: Option<f64>| (seconds.unwrap_or(0.0) * 1e3) as u64;
+        let length = |wait: &Option<Outage>| millis(wait.as_ref().map(|wait| wait.length_s));
+        Severity {
+            missing_records: self.lost.unwrap_or(0) + self.skipped.unwrap_or(0),
+            unavailable_per_million: ((1.0 - self.availability.unwrap_or(1.0)) * 1e6).round() as u64,
+            longest_wait_ms: length(&self.write_outage).max(length(&self.consumer_stall)),
+            send_p99_ms: millis(self.send_p99_s),
+        }
     }
 }
 
-/// The least value, the median and the greatest. Of two middle values the median is the lower one, so that a run has had it.
-pub fn range_and_median(values: impl Iterator<Item = f64>) -> Option<[f64; 3]> {
-    let mut values: Vec<f64> = values.filter(|value| value.is_finite()).collect();
-    values.stable_sort_by(f64::total_cmp);
-    let last = values.len().checked_sub(1)?;
-    Some([0, last / 2, last].map(|place| values[place]))
+/// How badly a topic or a group has fared. An earlier field outweighs the later ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Severity {
+    missing_records: u64,
+    unavailable_per_million: u64,
+    longest_wait_ms: u64,
+    send_p99_ms: u64,
+}
+
+/// Puts the topics before the groups, and among each the worst first. Equals keep their order.
+pub(crate) fn sort_worst_first(parts: &mut Vec<Scope>, severity: impl Fn(&Scope) -> Severity) {
+    let mut ranked = Vec::from_iter(parts.drain(..).map(|scope| (severity(&scope), scope)));
+    ranked.stable_sort_by_key(|(severity, scope)| (scope.is_group(), std::cmp::Reverse(*severity)));
+    parts.extend(ranked.into_iter().map(|(_, scope)| scope));
+}
+
+/// A line for each of the first topics and groups among `parts`, and one that counts the others. `figures` gives a line's text.
+pub(crate) fn lines_of_parts(parts: &[Scope], figures: impl Fn(&Scope) -> String) -> Vec<String> {
+    let mut lines = Vec::new();
+    for same_kind in parts.chunk_by(|a, b| a.is_group() == b.is_group()) {
+        for scope in same_kind.iter().take(MOST_LINES) {
+            lines.push(format!("  {scope}: {}", figures(scope)));
+        }
+        if same_kind.len() > MOST_LINES {
+            let [kind, _] = same_kind[0].columns();
+            let all = count(same_kind.len() as u64, kind);
+            lines.push(format!(
+                "  these are the worst {MOST_LINES} of {all}; `tribunal report --{kind} NAME` gives any other"
+            ));
+        }
+    }
+    lines
 }

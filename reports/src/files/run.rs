@@ -105,7 +105,7 @@ pub struct TopicRecord {
 }
 
 /// A line of `faults.jsonl`: a fault. Lines are in the order of time.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FaultRecord {
     /// The index of the fault in the plan, from 0.
     pub fault: u32,
@@ -123,6 +123,26 @@ pub struct FaultRecord {
     pub spared: Vec<String>,
     /// The fault as scenario files write it, one key on each line.
     pub text: String,
+    /// The name that the scenario gives it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Its targets as the scenario writes them, such as `rack:b`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<String>,
+    /// Its stops, if it makes them one after another, as a rolling restart does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub turns: Vec<TurnRecord>,
+}
+
+/// One stop in a series.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TurnRecord {
+    /// The name of the process.
+    pub node: String,
+    /// The time at which it was told to stop.
+    pub began_s: f64,
+    /// The planned time of its next start.
+    pub ended_s: f64,
 }
 
 impl FaultRecord {

@@ -164,8 +164,8 @@ pub(crate) fn folder(test: &str) -> RunFolder {
             began_s: 3.0,
             ended_s: Some(6.0),
             nodes: vec!["b1".into()],
-            spared: Vec::new(),
             text: "at = \"3s\"\n".into(),
+            ..FaultRecord::default()
         })
         .unwrap();
     faults
@@ -177,6 +177,7 @@ pub(crate) fn folder(test: &str) -> RunFolder {
             nodes: Vec::new(),
             spared: vec!["b2".into()],
             text: "at = \"3.5s\"\n".into(),
+            ..FaultRecord::default()
         })
         .unwrap();
     faults.finish().unwrap();

@@ -99,7 +99,7 @@ impl<'r> FinishedRun<'r> {
         if let Some(missed) = self.missed(violation) {
             return match missed.objective.measure {
                 Measure::Availability | Measure::Latency(_) | Measure::Outage => Class::WriteWait,
-                Measure::Delivery(_) | Measure::Lag | Measure::Rebalance => Class::ReadWait,
+                Measure::Delivery(_) | Measure::Lag | Measure::Rebalance | Measure::Stall => Class::ReadWait,
             };
         }
         if LOSSES.contains(&violation.property) && self.loss(violation).is_some() {

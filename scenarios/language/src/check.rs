@@ -7,6 +7,7 @@ use super::expect::Expect;
 use super::target::rack_name;
 use super::workload::Workload;
 use crate::declared::Declared;
+use crate::expect::{AtMost, CountedRecords};
 use crate::faults::Fault;
 use crate::faults::random::RandomFaults;
 use crate::syntax::keys::{Clients, Context};
@@ -291,6 +292,7 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
                 "only `error` and `request` go together",
             );
         }
+        check_counted_part(cx, setup, &path, bound);
         if records && bound.from.or(bound.until).is_some() {
             cx.error_at(&path, "`records` are counted over the whole run", "leave out `from` and `until`");
         }
@@ -300,6 +302,21 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
     }
     positive(cx, "expect.eventually.produce_within", expect.eventually.produce_within);
     positive(cx, "expect.eventually.consume_within", expect.eventually.consume_within);
+}
+
+/// Checks the keys `topic` and `group` of a bound of `at_most`.
+fn check_counted_part(cx: &mut Context, setup: &Setup<'_>, path: &str, bound: &AtMost) {
+    let is_of_readers = matches!(bound.records, Some(CountedRecords::Redelivered | CountedRecords::Skipped));
+    if bound.topic.is_some() && bound.group.is_some() {
+        cx.error_at(path, "a bound has either `topic` or `group`", "remove one");
+    } else if bound.topic.is_some() && bound.records.is_none() {
+        cx.error_at(&format!("{path}.topic"), "`topic` goes only with `records`", "remove this");
+    } else if bound.group.is_some() && !is_of_readers {
+        let label = "a group has only \"redelivered\" and \"skipped\" records";
+        cx.error_at(&format!("{path}.group"), "nothing is counted", label);
+    } else {
+        objectives::are_known(cx, setup, path, bound.topic.as_deref(), bound.group.as_deref());
+    }
 }
 
 fn segment(cx: &mut Context, path: &str, bytes: u64) {

@@ -63,6 +63,10 @@ pub struct AtMost {
     pub error: Option<CountedError>,
     /// The key figure that is bounded.
     pub records: Option<CountedRecords>,
+    /// The topic whose records count; none is all.
+    pub topic: Option<String>,
+    /// The group whose records count; none is all readers.
+    pub group: Option<String>,
     /// The maximum number of occurrences.
     pub count: u64,
     /// The time from which they count; none is the workload's zero.
@@ -112,6 +116,8 @@ tables! {
         v.key("request", "Or an API, such as \"Fetch\": its requests that reach a broker, also from other brokers.", &mut this.request);
         v.key("error", "Or an error, such as \"NOT_ENOUGH_REPLICAS\": the responses to clients that have it, and the sends that fail with it. \"fatal\" is any error after which a client must be replaced. With `request`, only responses of that API count.", &mut this.error);
         v.key("records", "Or a key figure of the whole run: \"redelivered\", \"duplicated\", \"skipped\", \"failed\" or \"lost\".", &mut this.records);
+        v.key("topic", "With `records`: count only those of this topic.", &mut this.topic);
+        v.key("group", "With `records`: count only those that this group has got again or has skipped.", &mut this.group);
         v.required("count", "How often it may.", &mut this.count);
         v.key("from", "Time from which it is counted; the workload's zero if left out.", &mut this.from);
         v.key("until", "Time until which it is counted; the end of the run if left out.", &mut this.until);

@@ -61,7 +61,7 @@ pub use cluster::releases::{Release, ReleaseChange};
 pub use cluster::timing::Timing;
 pub use cluster::topology::MAX_VOTERS;
 pub use cluster::{Cluster, MAX_BROKERS, Topic};
-pub use expect::objectives::{Objectives, Percentiles, Share};
+pub use expect::objectives::{Limits, Objectives, PartLimits, Percentiles, Share};
 pub use expect::{AllowOn, AtMost, CountedError, CountedRecords, Eventually, Expect, Milestone};
 pub use faults::random::{FaultKind, RandomFaults};
 pub use faults::trigger::{Condition, Trigger};

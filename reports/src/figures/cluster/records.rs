@@ -41,6 +41,13 @@ pub enum ClusterChange {
         /// Whether the cut heals and returns until the fault ends.
         flaps: bool,
     },
+    /// An operator has asked for a new `min.insync.replicas` of a topic.
+    Minimum {
+        /// The topic's name.
+        topic: String,
+        /// The new value.
+        min_insync: u32,
+    },
     /// The controller has committed a state of a partition.
     Partition {
         /// The partition's name, made of its topic and number.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_contract::StableSort;
 
 use super::{Comparison, Figures, Group, Paired};
-use crate::files::key_figures::range_and_median;
+use crate::range_and_median;
 use crate::thousands;
 use crate::words::percent;
 

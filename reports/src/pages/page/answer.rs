@@ -46,7 +46,7 @@ pub(super) fn figures(figures: &KeyFigures) -> Html {
     };
     html! {
         dl id="key-figures" {
-            @for (name, value) in figures.named() {
+            @for (name, value) in figures.named(&crate::Scope::Cluster) {
                 div class=[is_harm(name).then_some("bad")] { dt { (name) } dd { (value) } }
             }
         }

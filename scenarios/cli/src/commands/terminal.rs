@@ -9,7 +9,9 @@ use indicatif::ProgressBar;
 use tribunal_contract::Span;
 use tribunal_language::text::lines;
 use tribunal_reports::words::count;
-use tribunal_reports::{Answer, ClientError, ExcuseRecord, PropertyRecord, RunFolder, SeedFigures, thousands};
+use tribunal_reports::{
+    Answer, ClientError, ExcuseRecord, KeyFigures, PropertyRecord, RunFolder, SeedFigures, thousands,
+};
 use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation, findings_text};
 
 pub(super) use self::folding::PrintedNotes;
@@ -38,6 +40,8 @@ struct Gathered {
     excused: Vec<ExcuseRecord>,
     errors: Vec<ClientError>,
     is_inconclusive: bool,
+    /// The line that says why a low availability has failed no run, if one had such.
+    unjudged: String,
     /// The first run that has passed, the first long wait, and each violation that the scenario allows.
     first: Option<(RunOutcome, Answer)>,
     outage: String,
@@ -109,6 +113,9 @@ impl Reporter for TerminalReporter {
             if own.properties.is_empty() {
                 own.properties = properties(run);
             }
+            if let Some(sentence) = answer.unjudged_availability() {
+                own.unjudged = format!("  {sentence}\n");
+            }
             own.first.get_or_insert_with(|| (run.clone(), answer.clone()));
             if own.outage.is_empty() {
                 own.outage = long_wait(run, &answer).replacen("  ", &format!("  seed {:#x}: ", run.seed), 1);
@@ -139,7 +146,7 @@ impl Reporter for TerminalReporter {
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
         let mut own = self.scenarios.remove(&scenario.path).unwrap_or_default();
         own.is_inconclusive |= scenario.untested.is_some();
-        let figures: String = own.figures.lines().iter().map(|line| format!("  {line}\n")).collect();
+        let figures: String = own.figures.lines().iter().map(|line| line_of(format!("  {line}"))).collect();
         if let Some((run, answer)) = own.first.filter(|_| scenario.runs == 1) {
             self.say_run(&run, &answer);
         } else if own.passed > 0
@@ -162,7 +169,10 @@ impl Reporter for TerminalReporter {
             let shown = shown(scenario)
                 + &named("allowed", &own.allowed)
                 + if own.identical == scenario.runs { " · identical" } else { "" };
-            self.say(&format!("{head} {seeds}   {what}{shown}\n{figures}{notes}{}{}", own.outage, own.properties));
+            self.say(&format!(
+                "{head} {seeds}   {what}{shown}\n{figures}{}{notes}{}{}",
+                own.unjudged, own.outage, own.properties
+            ));
         } else if scenario.runs > 1 && !figures.is_empty() {
             let notes =
                 self.printed.fold(own.cautions.iter().chain(&own.notes.lines()).filter(|_| scenario.violated == 0));
@@ -234,7 +244,11 @@ fn text_with_notes(run: &RunOutcome, answer: &Answer, word: &str, notes: &str) -
     let head = format!("{} seed {:#x}", head(word, run.wall, run.simulated, &run.scenario), run.seed);
     let counted = counted(run.operations, run.faults, run.trace_hash);
     let identical = if run.identical { " · identical" } else { "" };
-    let figures = answer.figures.as_ref().map_or(String::new(), |figures| format!("  {}\n", figures.line()));
+    let figure_lines = answer.figures.iter().flat_map(KeyFigures::lines);
+    let mut figures = String::from_iter(figure_lines.map(|line| line_of(format!("  {line}"))));
+    if let (Verdict::Held, Some(sentence)) = (run.verdict, answer.unjudged_availability()) {
+        figures += &format!("  {sentence}\n");
+    }
     let notes = figures + &errors_and_excuses(answer) + notes;
     let mut text = match run.verdict {
         Verdict::Held => {

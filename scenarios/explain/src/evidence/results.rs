@@ -28,8 +28,8 @@ pub struct Failure<'r> {
 pub struct Measures {
     /// The number of acknowledged records.
     pub acknowledged: u64,
-    /// The number of records that retention has deleted too early.
-    pub deleted_early: u64,
+    /// The number of records that retention has deleted too early, by partition where that is known.
+    pub deleted_early: SortedMap<Option<TopicIdPartition>, u64>,
     /// The acknowledged records that each partition lacks.
     pub losses: SortedMap<TopicIdPartition, LostRecords>,
     /// The longest waits of clients. `None` if the run has not measured them.

@@ -60,7 +60,7 @@ impl<'r> FinishedRun<'r> {
             return Bounds { from: lost.acknowledged[0], to, ..of_chain };
         }
         match self.missed(violation) {
-            Some(missed) => self.bounds_of_missed_objective(violation, missed, class),
+            Some(missed) => self.bounds_of_missed_objective(violation, missed),
             None => of_chain,
         }
     }
@@ -76,18 +76,19 @@ impl<'r> FinishedRun<'r> {
         }
     }
 
-    /// The wait that best explains a missed objective: the run's longest one, a typical slow send, or the objective's own time.
-    fn bounds_of_missed_objective(&self, violation: &Violation, missed: &Measured, class: Class) -> Bounds {
+    /// The wait that best explains a missed objective: the longest one of its topic or group, a typical slow send, or the objective's own time.
+    fn bounds_of_missed_objective(&self, violation: &Violation, missed: &Measured) -> Bounds {
         let own = Bounds { partition: violation.partition, from: missed.onset, to: violation.at };
         let own_length = own.to.since(own.from);
-        let longest = if class == Class::WriteWait { self.longest_outage() } else { self.longest_stall() };
-        if let Some(wait) = longest {
+        if let Some(wait) = missed.longest_wait {
             let end = wait.since + wait.length;
             // A share or a lag has no wait of its own, but the longest wait explains it if it is a part of it.
             let explains_it = match missed.objective.measure {
                 Measure::Availability => wait.length > own_length,
                 Measure::Lag => wait.since <= own.to && own.from <= end && wait.length.times(2) >= own_length,
-                Measure::Delivery(_) | Measure::Latency(_) | Measure::Outage | Measure::Rebalance => false,
+                Measure::Delivery(_) | Measure::Latency(_) | Measure::Outage | Measure::Rebalance | Measure::Stall => {
+                    false
+                }
             };
             if explains_it {
                 return Bounds { partition: Some(wait.partition), from: wait.since, to: end };

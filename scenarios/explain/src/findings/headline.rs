@@ -104,11 +104,18 @@ impl FinishedRun<'_> {
             Some(group) if !lead.violation.subjects.is_empty() => format!("group {}", group.group),
             _ => "a consumer".to_owned(),
         };
+        let topic = missed.objective.focus.topic.as_ref();
+        let [to_topic, in_topic] =
+            ["to", "in"].map(|word| topic.map_or(String::new(), |topic| format!(" {word} {topic}")));
         let harm = match measure {
-            Measure::Availability => format!("only {value} of the sends were acknowledged within 0.5 s"),
-            Measure::Delivery(_) => format!("the {} was {value}, from a send to its poll", measure.name()),
-            Measure::Lag => format!("{reader} fell {value} behind"),
-            Measure::Latency(_) => format!("the {} of sends was {value}", measure.name()),
+            Measure::Availability => {
+                let within_s = self.plan.expect.objectives.available_within().as_secs_f64();
+                format!("only {value} of the sends{to_topic} were acknowledged within {within_s} s")
+            }
+            Measure::Delivery(_) => format!("the {} was {value}, from a send to its poll", missed.objective.name()),
+            Measure::Lag => format!("{reader} fell {value} behind{in_topic}"),
+            Measure::Latency(_) => format!("the {} of sends{to_topic} was {value}", measure.name()),
+            Measure::Stall => format!("{reader} got nothing from {place} for {value}"),
             Measure::Outage => format!("{place} acknowledged no write for {value}"),
             Measure::Rebalance => format!("a partition of {reader} had no consumer for {value}"),
         };

@@ -24,7 +24,8 @@ impl Measures {
             Violation::new(measure.property(), Some(wait.partition), wait.since + wait.length, String::new());
         self.missed.push(Measured {
             onset: wait.since,
-            objective: Objective { measure, allowed: 0 },
+            objective: Objective { measure, allowed: 0, focus: Default::default() },
+            longest_wait: Some(wait),
             cases: 1,
             value: wait.length.0,
             series: Default::default(),

@@ -1,42 +1,128 @@
 //! Checks the service objectives.
 
-use super::Setup;
+use super::{Setup, positive};
+use crate::nearest::suggestion;
 use crate::syntax::keys::{Clients, Context};
-use crate::{Percentiles, Workload};
+use crate::{Limits, PartLimits, Percentiles, Workload};
+
+/// The clients that an objective measures.
+#[derive(Clone, Copy)]
+enum Needed {
+    Writer,
+    Reader,
+    Group,
+}
+
+const KEYS: [(&str, Needed); 7] = [
+    ("latency", Needed::Writer),
+    ("availability", Needed::Writer),
+    ("longest_outage", Needed::Writer),
+    ("delivery_latency", Needed::Reader),
+    ("consumer_stall", Needed::Reader),
+    ("consumer_lag", Needed::Reader),
+    ("rebalance_time", Needed::Group),
+];
 
 /// Refuses an objective that nothing could miss.
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
-    let has = |wanted: fn(&Workload) -> bool| {
-        cx.plan || cx.clients != Clients::Workloads || setup.workloads.iter().any(wanted)
-    };
-    let producer = (has(|one| matches!(one, Workload::Producer(_))), "a producer");
-    let reader = (has(|one| matches!(one, Workload::Consumer(_) | Workload::Group(_))), "a consumer or a group");
-    let group = (has(|one| matches!(one, Workload::Group(_))), "a group");
-    let given = &setup.expect.objectives;
-    let is_blank = |limits| limits == Some(Percentiles::default());
-    let needs = [
-        ("latency", producer, is_blank(given.latency)),
-        ("availability", producer, false),
-        ("longest_outage", producer, false),
-        ("delivery_latency", reader, is_blank(given.delivery_latency)),
-        ("consumer_lag", reader, false),
-        ("rebalance_time", group, false),
-    ];
-    for (key, (is_there, what), is_blank) in needs {
-        let path = format!("expect.{key}");
-        let label = match () {
-            () if !cx.has(&path) => continue,
-            // The requests of a user's program do not show when its members own their partitions.
-            () if cx.clients == Clients::Real
-                && key == "rebalance_time"
-                && !setup.workloads.iter().any(|one| matches!(one, Workload::Group(_))) =>
-            {
-                "it needs a group workload".to_owned()
-            }
-            () if !is_there => format!("it needs {what}"),
-            () if is_blank && cx.diagnostics.0.is_empty() => "name a percentile, such as p99".to_owned(),
-            () => continue,
-        };
-        cx.error_at(&path, format!("`{key}` would measure nothing"), label);
+    let objectives = &setup.expect.objectives;
+    if let Some(within) = objectives.available_within {
+        positive(cx, "expect.available_within", within);
+    }
+    check_limits(cx, setup, "expect", &PartLimits { limits: objectives.cluster.clone(), ..PartLimits::default() });
+    for (index, part) in objectives.parts.iter().enumerate() {
+        let path = format!("expect.objectives[{index}]");
+        if part.topic.is_none() && part.group.is_none() {
+            cx.error_at(
+                &path,
+                "an objective without `topic` or `group`",
+                "those of the cluster stand in [expect] itself",
+            );
+        } else if part.limits == Limits::default() {
+            cx.error_at(&path, "an objective without a limit", "add one, such as `availability` or `consumer_lag`");
+        } else if are_known(cx, setup, &path, part.topic.as_deref(), part.group.as_deref()) {
+            check_limits(cx, setup, &path, part);
+        }
+    }
+}
+
+/// Reports the keys `topic` and `group` of the table at `path`, if they name nothing. Returns whether both are right.
+pub(super) fn are_known(
+    cx: &mut Context,
+    setup: &Setup<'_>,
+    path: &str,
+    topic: Option<&str>,
+    group: Option<&str>,
+) -> bool {
+    // Programs and tests have topics and groups that the file does not know. A shrunk plan may have lost its group.
+    if cx.plan || cx.clients != Clients::Workloads {
+        return true;
+    }
+    if topic.is_some_and(|topic| !setup.declared().check_topic(cx, &format!("{path}.topic"), topic)) {
+        return false;
+    }
+    let groups = Vec::from_iter(setup.workloads.iter().filter_map(group_of));
+    let Some(unknown) = group.filter(|group| !groups.contains(group)) else { return true };
+    cx.error_at(&format!("{path}.group"), format!("unknown group `{unknown}`"), suggestion(unknown, &groups));
+    false
+}
+
+fn group_of(workload: &Workload) -> Option<&str> {
+    match workload {
+        Workload::Group(group) => Some(&group.group),
+        _ => None,
+    }
+}
+
+/// Reports each limit in the table at `path` that has no client or no percentile.
+fn check_limits(cx: &mut Context, setup: &Setup<'_>, path: &str, part: &PartLimits) {
+    for (key, needed) in KEYS {
+        let key_path = format!("{path}.{key}");
+        if cx.has(&key_path)
+            && let Some(label) = lack(cx, setup, part, needed)
+        {
+            cx.error_at(&key_path, format!("`{key}` would measure nothing"), label);
+        }
+    }
+    for (key, percentiles) in [("latency", part.limits.latency), ("delivery_latency", part.limits.delivery_latency)] {
+        // A misspelt percentile has its own message.
+        if percentiles == Some(Percentiles::default()) && cx.diagnostics.0.is_empty() {
+            let message = format!("`{key}` would measure nothing");
+            cx.error_at(&format!("{path}.{key}"), message, "name a percentile, such as p99");
+        }
+    }
+}
+
+/// Why the topic or group of `part` has none of the `needed` clients. `None` if it has some, or may get them from elsewhere.
+fn lack(cx: &Context, setup: &Setup<'_>, part: &PartLimits, needed: Needed) -> Option<String> {
+    let has_client = setup.workloads.iter().any(|workload| is_measured(workload, part, needed));
+    let has_unknown_clients = cx.plan || cx.clients != Clients::Workloads;
+    let of_topic = part.topic.as_ref().map_or(String::new(), |topic| format!(" of topic {topic}"));
+    match needed {
+        Needed::Writer if part.group.is_some() => {
+            Some("it measures sends, so give it a `topic` and no `group`".to_owned())
+        }
+        Needed::Group if part.topic.is_some() => Some("it measures a whole group, so leave out `topic`".to_owned()),
+        _ if has_client => None,
+        // The requests of a user's program do not show when its members own their partitions.
+        Needed::Group if cx.clients == Clients::Real => Some("it needs a group workload".to_owned()),
+        _ if has_unknown_clients => None,
+        Needed::Writer => Some(format!("it needs a producer{of_topic}")),
+        Needed::Reader if part.group.is_some() => Some("the group does not read that topic".to_owned()),
+        Needed::Reader => Some(format!("it needs a consumer or a group{of_topic}")),
+        Needed::Group => Some("it needs a group".to_owned()),
+    }
+}
+
+/// Whether a workload is one of the `needed` clients of the topic or group of `part`.
+fn is_measured(workload: &Workload, part: &PartLimits, needed: Needed) -> bool {
+    let uses_topic = part.topic.as_ref().is_none_or(|topic| workload.topics().contains(topic));
+    let is_of_group = part.group.is_none() || part.group.as_deref() == group_of(workload);
+    match (needed, workload) {
+        (Needed::Writer, Workload::Producer(_)) => uses_topic,
+        (Needed::Writer, Workload::Group(group)) => group.to.is_some() && group.to == part.topic,
+        (Needed::Reader, Workload::Consumer(_) | Workload::Group(_)) => uses_topic && is_of_group,
+        (Needed::Group, Workload::Group(_)) => is_of_group,
+        _ => false,
     }
 }

@@ -1,14 +1,36 @@
 //! The service objectives of `[expect]`.
 
 use tribunal_contract::Span;
-use tribunal_model::{Measure, Objective};
+use tribunal_model::{Focus, Measure, Objective, PROMPT};
 
 use crate::syntax::keys::{Keys, Visitor, tables};
 use crate::syntax::units::string_value;
 
-/// The limits that a run must keep. None sets no limit.
+/// The objectives of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Objectives {
+    /// The limits of all topics and readers together.
+    pub cluster: Limits,
+    /// The limits of single topics and groups.
+    pub parts: Vec<PartLimits>,
+    /// The time within which a send counts as available. None is 0.5 s.
+    pub available_within: Option<Span>,
+}
+
+/// `{ topic = "orders", availability = "99.9%" }`
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct PartLimits {
+    /// The topic whose writers and readers are measured. None is all topics.
+    pub topic: Option<String>,
+    /// The group that is measured. None is all clients.
+    pub group: Option<String>,
+    /// Their limits.
+    pub limits: Limits,
+}
+
+/// The limits that a cluster, a topic or a group must keep. None sets no limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Limits {
     /// The time from a send to its acknowledgement.
     pub latency: Option<Percentiles>,
     /// The time from a send until each reader first polls the record.
@@ -17,6 +39,8 @@ pub struct Objectives {
     pub availability: Option<Share>,
     /// The longest time in which a partition acknowledges nothing while a record waits.
     pub longest_outage: Option<Span>,
+    /// The longest time in which a reader gets nothing from a partition although a record has been sent to it.
+    pub consumer_stall: Option<Span>,
     /// The most records that a reader is behind.
     pub consumer_lag: Option<u32>,
     /// The longest time in which a group's partition is between two owners.
@@ -41,6 +65,11 @@ tables! {
     Percentiles, "a table such as { p50 = \"10ms\", p99 = \"200ms\" }", |this, v| {
         RANKS.iter().zip(&mut this.0).for_each(|((name, _, about), limit)| v.key(name, about, limit));
     };
+    PartLimits, "a table such as { topic = \"orders\", availability = \"99.9%\" }", |this, v| {
+        v.key("topic", "The topic whose sends and readers are measured.", &mut this.topic);
+        v.key("group", "Or the group that is measured. With `topic`, only what it reads of that topic counts.", &mut this.group);
+        this.limits.keys(v);
+    };
 }
 
 /// Parts per million.
@@ -59,6 +88,21 @@ string_value! {
 
 impl Keys for Objectives {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
+        self.cluster.keys(v);
+        v.key(
+            "available_within",
+            "Time within which a send must be acknowledged to count as available, in objectives, figures and charts; 0.5s if left out.",
+            &mut self.available_within,
+        );
+        // Plans list every key, and one without such objectives must stay as it is.
+        let mut parts = (!self.parts.is_empty()).then(|| std::mem::take(&mut self.parts));
+        v.key("objectives", "Objectives of single topics and groups, each with the keys above.", &mut parts);
+        self.parts = parts.unwrap_or_default();
+    }
+}
+
+impl Keys for Limits {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.key(
             "latency",
             "Objective: time from a send to its acknowledgement, such as { p99 = \"200ms\" }.",
@@ -71,13 +115,18 @@ impl Keys for Objectives {
         );
         v.key(
             "availability",
-            "Objective: least share of sends that are acknowledged within 0.5s, such as \"99.9%\".",
+            "Objective: least share of sends that are acknowledged within `available_within`, such as \"99.9%\".",
             &mut self.availability,
         );
         v.key(
             "longest_outage",
             "Objective: longest time in which a partition acknowledges nothing while a record waits.",
             &mut self.longest_outage,
+        );
+        v.key(
+            "consumer_stall",
+            "Objective: longest time in which a group or consumer gets nothing from a partition although a record has been sent to it.",
+            &mut self.consumer_stall,
         );
         v.key(
             "consumer_lag",
@@ -95,6 +144,30 @@ impl Keys for Objectives {
 impl Objectives {
     /// Every limit that is set.
     pub fn all(&self) -> Vec<Objective> {
+        let mut all = self.cluster.objectives(&Focus::default());
+        for PartLimits { topic, group, limits } in &self.parts {
+            let focus = Focus { topic: topic.as_deref().map(Into::into), group: group.as_deref().map(Into::into) };
+            all.extend(limits.objectives(&focus));
+        }
+        all
+    }
+
+    /// The time within which a send counts as available.
+    pub fn available_within(&self) -> Span {
+        self.available_within.unwrap_or(PROMPT)
+    }
+
+    /// Takes away some limits, from the cluster and from each topic and group.
+    pub fn remove_limits(&mut self, remove: impl Fn(&mut Limits)) {
+        remove(&mut self.cluster);
+        self.parts.iter_mut().for_each(|part| remove(&mut part.limits));
+        self.parts.retain(|part| part.limits != Limits::default());
+    }
+}
+
+impl Limits {
+    /// An objective for each limit that is set.
+    fn objectives(&self, focus: &Focus) -> Vec<Objective> {
         let percentiles = |limits: Option<Percentiles>, measure: fn(u16) -> Measure| {
             let Percentiles(limits) = limits.unwrap_or_default();
             RANKS.iter().zip(limits).map(move |((_, rank, _), limit)| (measure(*rank), limit.map(Span::as_nanos)))
@@ -102,13 +175,15 @@ impl Objectives {
         let others = [
             (Measure::Availability, self.availability.map(|share| share.0)),
             (Measure::Outage, self.longest_outage.map(Span::as_nanos)),
+            (Measure::Stall, self.consumer_stall.map(Span::as_nanos)),
             (Measure::Lag, self.consumer_lag.map(u64::from)),
             (Measure::Rebalance, self.rebalance_time.map(Span::as_nanos)),
         ];
         let all = percentiles(self.latency, Measure::Latency)
             .chain(percentiles(self.delivery_latency, Measure::Delivery))
             .chain(others);
-        all.filter_map(|(measure, allowed)| Some(Objective { measure, allowed: allowed? })).collect()
+        all.filter_map(|(measure, allowed)| Some(Objective { measure, allowed: allowed?, focus: focus.clone() }))
+            .collect()
     }
 }
 

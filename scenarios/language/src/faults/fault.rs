@@ -10,6 +10,8 @@ use crate::faults::{Action, Length};
 /// A single fault.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Fault {
+    /// The name that its user has given it for charts and tables.
+    pub name: Option<String>,
     /// The trigger.
     pub trigger: Trigger,
     /// The delay after the trigger.
@@ -38,7 +40,15 @@ impl Fault {
     pub fn new(action: impl Into<Action>) -> Fault {
         let action = action.into();
         let lasts = action.profile().length.unwritten();
-        Fault { trigger: Trigger::At(Span::ZERO), after: Span::ZERO, action, lasts, line: 0, is_drawn: false }
+        Fault {
+            name: None,
+            trigger: Trigger::At(Span::ZERO),
+            after: Span::ZERO,
+            action,
+            lasts,
+            line: 0,
+            is_drawn: false,
+        }
     }
 
     /// The fault that begins `at` so many seconds after the workload's zero, and lasts whole seconds.

@@ -36,6 +36,7 @@ static ABOUT_FOR: LazyLock<String> = LazyLock::new(|| {
 /// The keys of a `[[fault]]`, as a file has them.
 #[derive(Clone, Debug, Default)]
 struct FaultKeys {
+    name: Option<String>,
     at: Option<Span>,
     when: Option<Condition>,
     during_start: Option<Span>,
@@ -52,6 +53,7 @@ struct FaultKeys {
 
 impl Keys for FaultKeys {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.key("name", "Its name in charts and tables, such as \"zone b fails\".", &mut self.name);
         v.key("at", "Trigger: a time after the workload's zero.", &mut self.at);
         v.key("when", "Or the first time a condition holds; its keys are below.", &mut self.when);
         v.key(
@@ -143,6 +145,7 @@ impl Entry for ScenarioFault {
         let action = keys.action?.complete(&mut reading)?;
         let lasts = reading.lasts;
         Some(ScenarioFault::Once(Fault {
+            name: keys.name,
             trigger: trigger?,
             after: keys.after.unwrap_or_default(),
             action,
@@ -270,6 +273,9 @@ impl FaultKeys {
             };
             cx.error(table.key_range(key), format!("`{key}` does not go with `random`"), label);
         }
+        if table.has("name") {
+            cx.error(table.key_range("name"), "`name` does not go with `random`", "it draws several faults");
+        }
         if cx.plan {
             let label = "a plan is explicit: every fault has its time and its target";
             cx.error(table.key_range("random"), "a plan has no random faults", label);
@@ -281,6 +287,7 @@ impl FaultKeys {
     /// The keys with which a plan stores a fault.
     fn of(fault: &Fault) -> FaultKeys {
         let mut keys = FaultKeys {
+            name: fault.name.clone(),
             after: (fault.after != Span::ZERO).then_some(fault.after),
             action: Some(fault.action.clone()),
             line: (fault.line > 0).then_some(fault.line),

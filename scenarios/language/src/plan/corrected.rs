@@ -45,10 +45,10 @@ impl Plan {
             |property: Property| self.found.as_ref().is_some_and(|found| !found.signature.starts_with(property.name()));
         let objectives = &mut fresh.expect.objectives;
         if is_other(Property::AvailabilityObjective) {
-            objectives.availability = None;
+            objectives.remove_limits(|limits| limits.availability = None);
         }
         if is_other(Property::LatencyObjective) {
-            (objectives.latency, objectives.delivery_latency) = (None, None);
+            objectives.remove_limits(|limits| (limits.latency, limits.delivery_latency) = (None, None));
         }
         let mut clock_offsets = self.clock_offsets.clone();
         clock_offsets.resize(fresh.cluster.brokers as usize, Offset(0));

@@ -6,7 +6,7 @@ use tribunal_language::{AtMost, CountedError, CountedRecords, Expect};
 use tribunal_model::Violation;
 use tribunal_model::at_most::Bound;
 use tribunal_protocol::ApiKey;
-use tribunal_reports::{KeyFigures, words};
+use tribunal_reports::{KeyFigures, Scope, words};
 
 /// The bounds of `at_most`, each with its count so far.
 #[derive(Default)]
@@ -44,7 +44,8 @@ impl Counts {
     pub(crate) fn note_figures(&mut self, figures: Option<&KeyFigures>) -> Vec<String> {
         Vec::from_iter(self.bounds.iter_mut().filter_map(|(bound, count)| {
             let kind = bound.records?;
-            let figure = figures.and_then(|figures| match kind {
+            let own_figures = figures.and_then(|figures| figures.of(&scope_of(bound)));
+            let figure = own_figures.and_then(|figures| match kind {
                 CountedRecords::Duplicated => figures.duplicated,
                 CountedRecords::Failed => Some(figures.failed),
                 CountedRecords::Lost => figures.lost,
@@ -64,6 +65,15 @@ impl Counts {
     }
 }
 
+/// Whose records a bound counts.
+fn scope_of(bound: &AtMost) -> Scope {
+    match (&bound.topic, &bound.group) {
+        (Some(topic), _) => Scope::Topic(topic.clone()),
+        (None, Some(group)) => Scope::Group(group.clone()),
+        (None, None) => Scope::Cluster,
+    }
+}
+
 fn describe(bound: &AtMost, count: u64) -> String {
     let api = bound.request.map(ApiKey::name);
     let what = match bound.error {
@@ -75,7 +85,13 @@ fn describe(bound: &AtMost, count: u64) -> String {
     let edges = [("from", bound.from), ("until", bound.until)].into_iter();
     let when: String = edges.filter_map(|(word, time)| Some(format!(" {word} {:?}", time?))).collect();
     match bound.records {
-        Some(kind) => format!("the run has {}", words::count(count, &format!("{} record", kind.name()))),
+        Some(kind) => {
+            let records = words::count(count, &format!("{} record", kind.name()));
+            match scope_of(bound) {
+                Scope::Cluster => format!("the run has {records}"),
+                part => format!("{part} has {records}"),
+            }
+        }
         None => format!("{what}{place} occurs {}{when}", words::count(count, "time")),
     }
 }

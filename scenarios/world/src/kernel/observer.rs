@@ -134,7 +134,9 @@ impl Observer {
             refinement: how.refinement.then(Refinement::new),
             groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
             listeners: Listeners::new(listeners(plan)),
-            objectives: Some(plan.expect.objectives.all()).filter(|all| !all.is_empty()).map(Objectives::new),
+            objectives: Some(plan.expect.objectives.all())
+                .filter(|all| !all.is_empty())
+                .map(|all| Objectives::new(all, plan.expect.objectives.available_within())),
             oracles: Some(Oracles::new(plan.cluster.nodes())),
             schemas: plan
                 .workloads

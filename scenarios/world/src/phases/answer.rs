@@ -4,7 +4,7 @@ use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_explain::evidence::{Failure, LibraryMessages, Measures};
 use tribunal_explain::{FinishedRun, acceptance};
 use tribunal_language::{Producer, Workload};
-use tribunal_model::{Property, Wait, WaitLog};
+use tribunal_model::{Objectives, Property, Wait, WaitLog};
 use tribunal_reports::{Answer, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
 use super::{Run, named_properties};
@@ -16,7 +16,8 @@ impl<'p> Run<'p> {
     /// Makes the run work out its answer.
     pub(super) fn prepare_answer(&mut self) {
         let observer = self.kernel.observer_mut();
-        observer.checks.objectives.get_or_insert_default();
+        let available_within = self.plan.expect.objectives.available_within();
+        observer.checks.objectives.get_or_insert_with(|| Objectives::new(Vec::new(), available_within));
         observer.records.events.get_or_insert_default();
         self.output.wants_answer = true;
     }
@@ -42,7 +43,8 @@ impl<'p> Run<'p> {
         if !self.output.wants_answer {
             return None;
         }
-        let mut answer = Answer { cut_short_s: self.cut_short_at(), ..Answer::default() };
+        let has_objectives = !self.plan.expect.objectives.all().is_empty();
+        let mut answer = Answer { has_objectives, cut_short_s: self.cut_short_at(), ..Answer::default() };
         let has_partial_figures = self.is_cut_short() && figures.is_some();
         if has_partial_figures {
             answer.figures_so_far = figures.filter(|figures| figures.acknowledged + figures.failed > 0);

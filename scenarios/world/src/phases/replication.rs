@@ -4,7 +4,6 @@
 //! waits for `replica.fetch.backoff.ms`. Until then the partition acknowledges nothing, which a running cluster would not show.
 
 use tribunal_contract::NodeId;
-use tribunal_language::Objectives;
 use tribunal_model::Wait;
 use tribunal_sim::Ran;
 
@@ -39,7 +38,7 @@ impl Run<'_> {
             || cluster.calibration.is_some()
             || cluster.dedicated() > 0
             || self.plan.faults.is_empty()
-            || self.plan.expect.objectives != Objectives::default()
+            || !self.plan.expect.objectives.all().is_empty()
     }
 
     /// The note of a run that did not wait, if its longest outage lies within the first back-off and before any fault.

@@ -6,10 +6,12 @@ mod results;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
+use tribunal_explain::evidence::Measures;
 use tribunal_language::{Action, Plan, Target};
 use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
 use self::results::ProgramResults;
+use super::key_figures::{CountsByPartition, cases_of};
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::cluster;
@@ -163,22 +165,23 @@ impl Run<'_> {
     }
 
     /// The acknowledged records that the leaders' logs lack, where those take the place of the final reads.
-    pub(super) fn lost_by_logs(&self, measures: &tribunal_explain::evidence::Measures) -> Option<u64> {
-        if self.kernel.observer().hears_brokers() {
-            return Some(
-                self.kernel.observer().lost_acknowledgements().iter().map(|one| one.subjects.len() as u64).sum(),
-            );
+    pub(super) fn lost_by_logs(&self, measures: &Measures) -> Option<CountsByPartition> {
+        let observer = self.kernel.observer();
+        let mut counts = CountsByPartition::new();
+        if observer.hears_brokers() {
+            for loss in observer.lost_acknowledgements() {
+                *counts.entry(loss.partition).or_default() += loss.subjects.len() as u64;
+            }
+            return Some(counts);
         }
-        let lost = measures.cases.iter().filter(|((property, _), _)| *property == Property::LostWrite);
-        let excused =
-            self.kernel.observer().checks.found.excused.iter().filter(|one| one.property == Property::LostWrite);
-        self.serving()
-            .and(self.real())?
-            .facts()
-            .borrow()
-            .checked
-            .contains_key(&Property::LostWrite)
-            .then(|| lost.map(|(_, count)| count).sum::<u64>() + excused.count() as u64)
+        let real_brokers = self.serving().and(self.real())?;
+        if !real_brokers.facts().borrow().checked.contains_key(&Property::LostWrite) {
+            return None;
+        }
+        counts = cases_of(measures, Property::LostWrite);
+        let excused = observer.checks.found.excused.iter().filter(|one| one.property == Property::LostWrite);
+        *counts.entry(None).or_default() += excused.count() as u64;
+        Some(counts)
     }
 
     /// Keeps the cluster running after the program's end, until the scenario's own broker faults that are under way have ended.

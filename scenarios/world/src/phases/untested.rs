@@ -54,10 +54,12 @@ impl Run<'_> {
     }
 
     fn add_unmeasured_objectives(&self, untested: &mut Untested, objectives: &[Measured]) {
-        // A group that never rebalances has met that objective.
-        for objective in objectives.iter().filter(|one| !matches!(one.objective.measure, Measure::Rebalance)) {
-            if let Some(why) = without_samples(objective) {
-                untested.add_expectation(self.plan, objective.objective.measure.property().name(), why);
+        for (index, measured) in objectives.iter().enumerate() {
+            // A group that never rebalances has met that objective.
+            if measured.objective.measure != Measure::Rebalance
+                && let Some(why) = without_samples(measured)
+            {
+                untested.0.insert(Part::Objective(index), why);
             }
         }
     }
@@ -74,10 +76,8 @@ impl Run<'_> {
 
     /// Why Java's consumer may miss an objective that the built-in one has met.
     fn doubt_of_reader_objectives(&self, figures: &KeyFigures) -> Option<String> {
-        let objectives = &self.plan.expect.objectives;
-        let limits_readers = objectives.delivery_latency.is_some()
-            || objectives.consumer_lag.is_some()
-            || objectives.rebalance_time.is_some();
+        let limits_readers =
+            self.plan.expect.objectives.all().iter().any(|objective| objective.measure.is_of_readers());
         if !limits_readers {
             return None;
         }
@@ -108,7 +108,7 @@ impl Run<'_> {
 
 /// The note on an objective for which the run has no sample.
 pub(super) fn without_samples(measured: &Measured) -> Option<String> {
-    let name = measured.objective.measure.name();
+    let name = measured.objective.name();
     (measured.cases == 0).then(|| format!("the objective for {name} had nothing to measure"))
 }
 
@@ -123,5 +123,5 @@ fn has_own_goal(expect: &Expect) -> bool {
     !(expect.sometimes.is_empty()
         && expect.must.is_empty()
         && expect.at_most.is_empty()
-        && expect.objectives.rebalance_time.is_none())
+        && expect.objectives.all().iter().all(|objective| objective.measure != Measure::Rebalance))
 }

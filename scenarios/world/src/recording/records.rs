@@ -8,7 +8,7 @@ use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
 use tribunal_model::{Excerpt, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
-use tribunal_reports::{FaultRecord, ReportError, RunFolder};
+use tribunal_reports::{FaultRecord, ReportError, RunFolder, TurnRecord};
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
 #[derive(Debug, Default, Serialize)]
@@ -74,6 +74,17 @@ pub(crate) fn write_faults(
                 _ => fault.spared.iter().map(|node| names.of_node(*node)).collect(),
             },
             text: planned.text(),
+            name: planned.name.clone(),
+            targets: planned.action.targets().iter().map(ToString::to_string).collect(),
+            turns: fault
+                .turns
+                .iter()
+                .map(|turn| TurnRecord {
+                    node: names.of_node(turn.node),
+                    began_s: seconds(turn.at, zero),
+                    ended_s: seconds(turn.at + turn.down, zero),
+                })
+                .collect(),
         })?;
     }
     lines.finish()
@@ -229,7 +240,7 @@ pub(crate) fn objective(measured: &tribunal_model::Measured, zero: Time) -> trib
     let measure = measured.objective.measure;
     let (allowed, unit) = measure.shown(measured.objective.allowed);
     tribunal_reports::ObjectiveRecord {
-        name: measure.name(),
+        name: measured.objective.name(),
         unit: unit.to_owned(),
         allowed,
         measured: (measured.cases > 0).then(|| measure.shown(measured.value).0),
@@ -241,5 +252,10 @@ pub(crate) fn objective(measured: &tribunal_model::Measured, zero: Time) -> trib
 pub(crate) fn reader(account: &tribunal_model::Account) -> tribunal_reports::ReaderRecord {
     let [repeated, missed] = [&account.repeated, &account.missed]
         .map(|causes| causes.iter().map(|(cause, count)| ((*cause).to_owned(), *count)).collect());
-    tribunal_reports::ReaderRecord { reader: account.reader.clone(), once: account.once, repeated, missed }
+    tribunal_reports::ReaderRecord {
+        reader: account.reader.clone(),
+        once: account.once - account.probes,
+        repeated,
+        missed,
+    }
 }

@@ -338,3 +338,16 @@ pub(crate) fn cuts(plan: &Plan, faults: &[Happened], names: &Names) -> Vec<(Time
     }
     all
 }
+
+/// The changes of `min.insync.replicas` that faults have made.
+pub(crate) fn new_minimums(plan: &Plan, faults: &[Happened]) -> Vec<(Time, ClusterChange)> {
+    let mut all = Vec::new();
+    for fault in faults {
+        if let Action::AlterTopic(alter) = &plan.faults[fault.fault].action
+            && let Some(min_insync) = alter.min_insync
+        {
+            all.push((fault.began, ClusterChange::Minimum { topic: alter.topic.clone(), min_insync }));
+        }
+    }
+    all
+}

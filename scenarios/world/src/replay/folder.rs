@@ -230,8 +230,8 @@ impl ReplayedRun<'_> {
                 began_s: seconds(*began),
                 ended_s: ended.map(seconds),
                 nodes: nodes.iter().map(|node| self.names.of_node(*node)).collect(),
-                spared: Vec::new(),
                 text: (*kind).to_owned(),
+                ..FaultRecord::default()
             })?;
         }
         lines.finish()

@@ -11,7 +11,9 @@ pub(crate) enum Part {
     Fault { line: u32, nth: usize },
     /// An outage of the schema registry, by the number of its first request.
     Outage(u32),
-    /// An objective, a bound or an event of `[expect]`, by its name.
+    /// An objective, by its place among all.
+    Objective(usize),
+    /// A bound or an event of `[expect]`, by its name.
     Expectation(&'static str),
     /// The writing of records.
     Records,

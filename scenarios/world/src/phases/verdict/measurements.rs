@@ -63,7 +63,7 @@ impl Run<'_> {
             let records = violation.subjects.len() as u64;
             *measures.cases.entry((violation.property, violation.partition)).or_default() += records.max(1);
             if violation.property == Property::RetainedAsSet {
-                measures.deleted_early += records;
+                *measures.deleted_early.entry(violation.partition).or_default() += records;
             }
         }
         if self.plan.cluster.predicts_kafka() {
@@ -71,7 +71,7 @@ impl Run<'_> {
             let excused = self.kernel.observer().checks.found.excused.iter();
             let by_clock =
                 excused.filter(|case| case.rule == Excuse::MovedClock && case.property == Property::RetainedAsSet);
-            measures.deleted_early += by_clock.count() as u64;
+            *measures.deleted_early.entry(None).or_default() += by_clock.count() as u64;
         }
         measures
     }

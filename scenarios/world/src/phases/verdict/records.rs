@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Span};
 use tribunal_language::Topic;
 use tribunal_model::WaitLog;
 use tribunal_reports::{
@@ -102,6 +102,7 @@ impl Run<'_> {
         let objectives = judged.measurements.objectives.iter();
         Conditions {
             objectives: objectives.map(|objective| records::objective(objective, self.zero)).collect(),
+            available_within_s: self.plan.expect.objectives.available_within.map(Span::as_secs_f64),
             readers: judged.checked.readers.iter().map(records::reader).collect(),
             ..build::conditions(self.plan, &build::broker_settings(self.plan))
         }
@@ -169,7 +170,9 @@ impl Run<'_> {
     fn write_faults(&self, folder: &RunFolder) -> Result<(), ReportError> {
         let faults = self.faults.finish(self.plan, &self.kernel);
         if let Some(recorded) = &self.kernel.observer().records.series {
-            recorded.write_changes(folder, series::cuts(self.plan, &faults, &self.names), &self.names, self.zero)?;
+            let mut of_faults = series::cuts(self.plan, &faults, &self.names);
+            of_faults.extend(series::new_minimums(self.plan, &faults));
+            recorded.write_changes(folder, of_faults, &self.names, self.zero)?;
         }
         records::write_faults(folder, self.plan, &faults, &self.names, self.zero)
     }
