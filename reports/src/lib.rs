@@ -71,6 +71,7 @@ pub use files::trace::TraceFile;
 pub use files::verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
 pub use files::waits::WaitsRecord;
 pub use files::{hunt, own_file, program_hunt, secrets, steps, stored, whole_file};
+pub use pages::excerpt::{Excerpt, ExcerptError, SavedCharts};
 pub use pages::export::export;
 pub use pages::page::{hunt_file, write_hunt_page};
 pub use pages::report::write_report;

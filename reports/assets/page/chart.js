@@ -23,9 +23,10 @@ const Tip = {
   },
   hide() { if (this.element) this.element.hidden = true; },
 };
+addEventListener("scroll", () => Tip.hide(), { passive: true });
 
 // Positions of labels on an axis: the same rule as charts/ticks.rs, and steps within a decade where few decades show.
-function ticksOf(from, to, log, wanted) {
+function ticksOf(from, to, log, wanted, isWhole) {
   const all = [];
   if (log) {
     const near = Math.log10(to / from) < 1.5 ? [1, 2, 5] : [1];
@@ -35,9 +36,11 @@ function ticksOf(from, to, log, wanted) {
         if (value >= from * 0.999 && value <= to * 1.001) all.push(value);
       }
     }
-    return all;
+    // A close view may have no such value, and is nearly linear.
+    if (all.length > 1) return all;
+    all.length = 0;
   }
-  const rough = Math.max(to - from, 1e-9) / wanted;
+  const rough = Math.max(Math.max(to - from, 1e-9) / (wanted ?? 4), isWhole ? 1 : 0);
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = [1, 2, 5, 10].map((n) => n * power).find((s) => s >= rough);
   for (let n = Math.ceil(from / step); n * step <= to + 1e-9 * step; n++) all.push(n * step);
@@ -58,10 +61,17 @@ function labelOf(value, axis) {
 // A time in seconds is cut to its millisecond, as in findings.
 const millisOf = (seconds) => Math.floor(seconds * 1e3 + 1e-5);
 
+// The rows above a plot that have the names of faults.
+const FAULT_ROW = 17;
+const faultRows = (scene) => Math.min(scene.bands.length, 3);
+const RIBBON_ROW = 22;
+
 // What charts over simulated time share: zooming one zooms all. A run's page also has a cursor, `at`, in milliseconds.
 class SharedView {
-  constructor(from, to) {
-    Object.assign(this, { full: [from, to], now: [from, to], charts: [], hidden: new Set() });
+  // A logarithmic axis is zoomed and moved by factors, so `scaled` gives the place of a value on the axis and `unscaled` undoes that.
+  constructor(from, to, log = false) {
+    Object.assign(this, { full: [from, to], now: [from, to], charts: [], hidden: new Set(), scope: "" });
+    [this.scaled, this.unscaled] = log ? [(value) => Math.log10(value), (place) => 10 ** place] : [(value) => value, (place) => place];
     Object.assign(this, { at: null, earliest: 0, pointed: null, partition: "", allLanes: false, left: 64, resolution: () => 1 });
   }
   changed() { for (const chart of this.charts) chart.changed(); }
@@ -71,18 +81,19 @@ class SharedView {
     const [from, to] = this.now, time = this.at / 1e3;
     if (time < from || time > to) this.set(time - (to - from) / 2, time + (to - from) / 2); else this.changed();
   }
-  set(from, to) {
-    const width = Math.min(Math.max(to - from, (this.full[1] - this.full[0]) / 5000), this.full[1] - this.full[0]);
-    from = Math.min(Math.max(from, this.full[0]), this.full[1] - width);
-    this.now = [from, from + width];
+  set(from, to) { this.setScaled(this.scaled(from), this.scaled(to)); }
+  setScaled(from, to) {
+    const [first, last] = this.full.map(this.scaled);
+    const width = Math.min(Math.max(to - from, (last - first) / 5000), last - first);
+    from = Math.min(Math.max(from, first), last - width);
+    this.now = width === last - first ? [...this.full] : [from, from + width].map(this.unscaled);
     this.changed();
   }
-  zoom(factor, at) {
-    const [from, to] = this.now;
-    at = at === undefined ? (from + to) / 2 : at;
-    this.set(at - (at - from) * factor, at + (to - at) * factor);
+  zoom(factor, value) {
+    const [from, to] = this.now.map(this.scaled), at = value === undefined ? (from + to) / 2 : this.scaled(value);
+    this.setScaled(at - (at - from) * factor, at + (to - at) * factor);
   }
-  pan(part) { const [from, to] = this.now; const by = (to - from) * part; this.set(from + by, to + by); }
+  pan(part) { const [from, to] = this.now.map(this.scaled), by = (to - from) * part; this.setScaled(from + by, to + by); }
   reset() { this.set(...this.full); }
   // The time of the cursor, if that is in view.
   get focus() { return this.at !== null && this.at / 1e3 >= this.now[0] && this.at / 1e3 <= this.now[1] ? this.at / 1e3 : undefined; }
@@ -94,6 +105,8 @@ class Zoomable {
   static all = new Set();
   // The width of a chart on paper while the page is printed, or else 0.
   static paperWidth = 0;
+  // Whether a chart is painted to be saved, which leaves out the cursor.
+  static isSaving = false;
   constructor(canvas, view, height) {
     Object.assign(this, { canvas, view, height, left: 64, right: 12, visible: false, dirty: true, drag: null });
     canvas.style.height = height + "px";
@@ -117,16 +130,25 @@ class Zoomable {
       if (drag && Math.abs(drag[1] - drag[0]) > 5) {
         const [a, b] = drag.map((x) => this.value(x)).sort((p, q) => p - q);
         view.set(a, b);
-      } else { this.schedule(); this.picked(event); }
+      } else { this.schedule(); this.clicked(event); }
     });
-    canvas.addEventListener("pointerleave", () => { Tip.hide(); this.pointed = null; this.schedule(); });
-    canvas.addEventListener("dblclick", () => view.reset());
+    // A finger leaves as soon as it has tapped, so its tooltip stays until the page scrolls.
+    canvas.addEventListener("pointerleave", (event) => { if (event.pointerType !== "touch") { Tip.hide(); this.pointed = null; this.schedule(); } });
+    canvas.addEventListener("dblclick", () => { view.reset(); if (view.at !== null) view.move(this.cursorBeforeClicks); });
     canvas.addEventListener("wheel", (event) => {
       if (!event.ctrlKey && !event.metaKey) return;
       event.preventDefault();
       view.zoom(event.deltaY > 0 ? 1.25 : 0.8, this.value(event.offsetX));
     }, { passive: false });
     canvas.addEventListener("keydown", (event) => this.key(event));
+  }
+  // The two clicks of a double click move the cursor, so this keeps where it was before them.
+  clicked(event) {
+    const isSecondClick = event.timeStamp - this.lastClickAt < 500;
+    if (!isSecondClick) this.cursorBeforeClicks = this.view.at;
+    this.lastClickAt = event.timeStamp;
+    if (event.pointerType === "touch") this.hover(event);
+    this.picked(event);
   }
   key(event) {
     const keys = {
@@ -154,7 +176,7 @@ class Zoomable {
     this.labels = [];
     this.draw(g);
     g.fillStyle = Colours.named("link");
-    for (const [at, opacity] of [[this.view.pointed, 0.4], [this.view.at, 1]]) {
+    for (const [at, opacity] of Zoomable.isSaving ? [] : [[this.view.pointed, 0.4], [this.view.at, 1]]) {
       const x = Math.round(this.x(at / 1e3));
       g.globalAlpha = opacity;
       if (at !== null && x >= this.left && x <= width - this.right) g.fillRect(x - 1, this.top, 2, this.bottom - this.top);
@@ -168,8 +190,14 @@ class Zoomable {
     }
     this.canvas.dataset.drawn = String(Number(this.canvas.dataset.drawn || 0) + 1);
   }
-  x(value) { const [from, to] = this.view.now; return this.left + (value - from) / (to - from) * (this.width - this.left - this.right); }
-  value(x) { const [from, to] = this.view.now; return from + (x - this.left) / (this.width - this.left - this.right) * (to - from); }
+  x(value) {
+    const { now, scaled } = this.view, from = scaled(now[0]), to = scaled(now[1]);
+    return this.left + (scaled(value) - from) / (to - from) * (this.width - this.left - this.right);
+  }
+  value(x) {
+    const [from, to] = this.view.now.map(this.view.scaled);
+    return this.view.unscaled(from + (x - this.left) / (this.width - this.left - this.right) * (to - from));
+  }
   // Writes a label between `from` and the right edge, unless it would cover an earlier one. Returns whether it did.
   label(g, text, x, y, from = 0) {
     const size = g.measureText(text), edge = from ? this.width - this.right : this.width;
@@ -224,17 +252,33 @@ class Zoomable {
     }
     if (label) this.label(g, label, (this.left + this.width - this.right) / 2, bottom + 19);
   }
-  bands(g, scene, top, bottom) {
+  // Shades the time of each fault, and draws a bar with its name above the plot. Notes in `unnamed` how many had no room for that.
+  faults(g, scene) {
+    const right = this.width - this.right, takenUntil = Array(faultRows(scene)).fill(-Infinity);
+    this.unnamed = 0;
+    g.textAlign = "left"; g.textBaseline = "middle";
     for (const band of scene.bands) {
-      const from = this.x(band.from), to = Math.max(this.x(band.to), from + 1);
-      if (to < this.left || from > this.width - this.right) continue;
-      // The lanes say which fault it is, so a chart only marks its time.
-      if (scene.has_lanes) { g.fillStyle = Colours.of(7); g.fillRect(from, top, to - from + 1, 3); continue; }
+      if (this.x(band.to) < this.left || this.x(band.from) > right) continue;
+      const from = Math.max(this.x(band.from), this.left), to = Math.min(Math.max(this.x(band.to), from + 2), right);
       g.fillStyle = Colours.of(band.colour);
-      g.globalAlpha = 0.16; g.fillRect(from, top, to - from, bottom - top);
-      g.globalAlpha = 0.8; g.fillRect(from, top, 1, bottom - top);
+      g.globalAlpha = 0.13; g.fillRect(from, this.top, to - from, this.bottom - this.top);
+      g.globalAlpha = 0.7; g.fillRect(from, this.top, 1, this.bottom - this.top);
+      const width = g.measureText(band.text).width + 8, left = Math.min(from, this.width - width);
+      const row = left < 0 ? -1 : takenUntil.findIndex((until) => until < left), y = this.top - (row + 1) * FAULT_ROW;
+      if (row >= 0) {
+        takenUntil[row] = Math.max(to, left + width);
+        g.globalAlpha = 0.3; g.fillRect(from, y, to - from, FAULT_ROW - 2);
+        g.globalAlpha = 1; g.fillStyle = Colours.named("ink");
+        this.label(g, band.text, left + 4, y + FAULT_ROW / 2 - 0.5);
+      } else this.unnamed++;
       g.globalAlpha = 1;
     }
+  }
+  // Writes below the chart what its picture has left out.
+  explain(...texts) {
+    const unnamed = this.unnamed ? `${this.unnamed} ${this.unnamed === 1 ? "fault has" : "faults have"} no room for a name here` : "";
+    this.footnote = [...texts, unnamed].filter(Boolean).join(" · ");
+    if (!Zoomable.isSaving) this.canvas.nextElementSibling.textContent = this.footnote;
   }
   sign(g, draw, x, y, size) {
     g.beginPath();
@@ -245,19 +289,18 @@ class Zoomable {
   clip(g, top, bottom) { g.beginPath(); g.rect(this.left, top, this.width - this.left - this.right, bottom - top); g.clip(); }
 }
 
+// The value of a line of steps at a time, or undefined before its first point.
+function stepAt({ points }, time) {
+  let value;
+  for (let i = 0; i < points.length && points[i] <= time; i += 2) value = points[i + 1];
+  return value;
+}
+
 class Chart extends Zoomable {
   constructor(canvas, panel, scene, view) {
-    super(canvas, view, panel.rows.length ? panel.rows.length * 24 + 44 : 250);
-    Object.assign(this, { panel, scene, top: 6 });
-    this.bottom = this.height - 36;
-    if (panel.x.log) this.x = (value) => {
-      const [from, to] = this.view.now.map(Math.log10);
-      return this.left + (Math.log10(value) - from) / (to - from) * (this.width - this.left - this.right);
-    };
-    if (panel.x.log) this.value = (x) => {
-      const [from, to] = this.view.now.map(Math.log10);
-      return 10 ** (from + (x - this.left) / (this.width - this.left - this.right) * (to - from));
-    };
+    const top = 6 + (panel.timed ? faultRows(scene) * FAULT_ROW : 0);
+    super(canvas, view, top + (panel.rows.length ? panel.rows.length * RIBBON_ROW : 210) + 36);
+    Object.assign(this, { panel, scene, top, bottom: this.height - 36 });
     canvas.setAttribute("role", "img");
     canvas.setAttribute("aria-label", panel.title + ". Keys: plus and minus zoom, arrows move, 0 shows all.");
   }
@@ -267,11 +310,17 @@ class Chart extends Zoomable {
   // The vertical range: what is in view, once zoomed.
   range() {
     const axis = this.panel.y;
-    if (!this.panel.timed || !this.view.zoomed) return [axis.from, axis.to];
+    if (!this.panel.timed || !this.view.zoomed || this.panel.heat) return [axis.from, axis.to];
     let low = Infinity, high = -Infinity;
     for (const { points } of this.layers) for (let i = 0; i < points.length; i += 2) {
       if (points[i + 1] === null || points[i] < this.view.now[0] || points[i] > this.view.now[1]) continue;
       low = Math.min(low, points[i + 1]); high = Math.max(high, points[i + 1]);
+    }
+    // A line of steps keeps the value that it had before the view begins.
+    for (const layer of this.layers.filter(({ draw }) => draw === "steps")) {
+      const value = stepAt(layer, this.view.now[0]) ?? NaN;
+      if (value < low) low = value;
+      if (value > high) high = value;
     }
     if (low > high) return [axis.from, axis.to];
     if (axis.log) return [Math.min(low * 0.8, high / 4), Math.max(high * 1.25, low * 4)];
@@ -286,16 +335,18 @@ class Chart extends Zoomable {
   draw(g) {
     const { panel, scene, top, bottom } = this;
     this.yRange = this.range();
-    this.rowNames(g, panel.rows.map((name, row) => [name, top + row * 24 + 12]));
+    this.rowNames(g, panel.rows.map((name, row) => [name, top + (row + 0.5) * RIBBON_ROW]));
+    if (panel.timed) this.faults(g, scene);
+    this.numberedNames = "";
     if (panel.x.names) this.namesAxis(g); else if (panel.x.log) this.logAxis(g); else this.timeAxis(g, top, bottom, panel.x.label);
+    this.explain(this.numberedNames);
     if (panel.rows.length) this.drawRows(g); else this.yAxis(g);
     g.save(); this.clip(g, top, bottom);
-    if (panel.timed) this.bands(g, scene, top, bottom);
-    for (const area of scene.areas) if (area.panel === panel.id && !this.hides(area.layer)) this.drawArea(g, area);
+    if (panel.heat) this.drawHeat(g);
+    for (const area of panel.areas) if (!this.hides(area.layer)) this.drawArea(g, area);
     for (const layer of this.layers) this.drawLayer(g, layer);
-    if (panel.timed && scene.names_faults) this.faultNames(g);
     if (panel.timed) this.moments(g);
-    if (this.pointed) {
+    if (this.pointed && !Zoomable.isSaving) {
       g.strokeStyle = Colours.named("ink"); g.lineWidth = 1.5;
       g.beginPath(); g.arc(this.pointed.x, this.pointed.y, 5, 0, 7); g.stroke();
     }
@@ -307,7 +358,7 @@ class Chart extends Zoomable {
     g.fillStyle = Colours.named("soft"); g.textAlign = "center"; g.textBaseline = "top";
     // Names that do not fit side by side become numbers, which the caption explains.
     const { names } = this.panel.x, fit = names.every((name) => g.measureText(name).width + 6 < this.x(2) - this.x(1));
-    this.canvas.nextElementSibling.textContent = fit ? "" : names.map((name, n) => `#${n + 1}: ${name}`).join(" · ");
+    this.numberedNames = fit ? "" : names.map((name, n) => `#${n + 1}: ${name}`).join(" · ");
     names.forEach((name, n) => {
       const x = this.x(n + 1);
       if (x >= this.left && x <= this.width) this.label(g, fit ? name : `#${n + 1}`, x, this.bottom + 4);
@@ -326,7 +377,7 @@ class Chart extends Zoomable {
   }
   yAxis(g) {
     g.textAlign = "right"; g.textBaseline = "middle"; g.lineWidth = 1;
-    for (const value of ticksOf(...this.yRange, this.panel.y.log, 5)) {
+    for (const value of ticksOf(...this.yRange, this.panel.y.log, 5, this.panel.y.is_whole)) {
       const y = Math.round(this.y(value)) + 0.5;
       g.strokeStyle = Colours.named("grid");
       g.beginPath(); g.moveTo(this.left, y); g.lineTo(this.width - this.right, y); g.stroke();
@@ -337,22 +388,24 @@ class Chart extends Zoomable {
     g.textAlign = "center"; g.fillText(titleOf(this.panel.y), 0, 0); g.restore();
   }
   drawRows(g) {
-    const { panel, top } = this;
+    const { panel, top } = this, ground = Colours.named("ground");
     g.textBaseline = "middle";
     g.save(); this.clip(g, top, this.bottom);
     g.textAlign = "left";
     for (const cell of panel.cells) {
-      const from = this.x(cell.from), to = Math.max(this.x(cell.to), from + 1), y = top + cell.row * 24;
+      const from = this.x(cell.from), to = Math.max(this.x(cell.to), from + 1), y = top + cell.row * RIBBON_ROW;
       if (to < this.left || from > this.width) continue;
+      // The shade of a fault must not change the colour of a cell.
+      g.fillStyle = ground; g.fillRect(from, y + 2, to - from, 18);
       g.globalAlpha = cell.strength; g.fillStyle = Colours.of(cell.colour);
-      g.fillRect(from, y + 3, to - from, 18);
+      g.fillRect(from, y + 2, to - from, 18);
       g.globalAlpha = 1;
       if (!cell.written) continue;
-      if (to - from > 6) { g.strokeStyle = Colours.of(cell.colour); g.strokeRect(from + 0.5, y + 3.5, to - from - 1, 17); }
+      if (to - from > 6) { g.strokeStyle = Colours.of(cell.colour); g.strokeRect(from + 0.5, y + 2.5, to - from - 1, 17); }
       const start = Math.max(from, this.left) + 4;
       if (g.measureText(cell.text).width + 6 < Math.min(to, this.width - this.right) - start) {
         g.fillStyle = cell.strength > 0.8 ? Colours.named("ground") : Colours.named("ink");
-        this.label(g, cell.text, start, y + 12.5, this.left);
+        this.label(g, cell.text, start, y + 11.5, this.left);
       }
     }
     g.restore();
@@ -364,13 +417,18 @@ class Chart extends Zoomable {
     for (const [at, , high] of [...points].reverse()) g.lineTo(this.x(at), this.y(high));
     g.fill(); g.globalAlpha = 1;
   }
-  faultNames(g) {
-    g.fillStyle = Colours.named("ink"); g.textAlign = "left"; g.textBaseline = "top";
-    for (const band of this.scene.bands) {
-      const x = this.x(band.from) + 4, fits = g.measureText(band.text).width < this.width - this.left - this.right - 4;
-      if (!fits || this.x(band.to) < this.left || x > this.width - this.right) continue;
-      if (!this.label(g, band.text, x, this.top + 3, this.left)) this.label(g, band.text, x, this.top + 17, this.left);
+  // The value at which a row of the heat map begins.
+  heatEdge(row) { return 10 ** (row / this.panel.heat.rows_per_decade); }
+  drawHeat(g) {
+    const { tiles, shades, column_s: width } = this.panel.heat, inks = shades.map((shade) => Colours.of(shade.colour));
+    for (const [column, row, count] of tiles) {
+      const shade = shades.findLastIndex(({ least }) => least <= count);
+      const [from, to] = [column, column + 1].map((edge) => Math.round(this.x(edge * width)));
+      const [low, high] = [row, row + 1].map((edge) => Math.round(this.y(this.heatEdge(edge))));
+      g.globalAlpha = shades[shade].strength; g.fillStyle = inks[shade];
+      g.fillRect(from, high, Math.max(to - from, 1), Math.max(low - high, 1));
     }
+    g.globalAlpha = 1;
   }
   drawLayer(g, layer) {
     const { points } = layer, ink = Colours.of(layer.colour);
@@ -406,7 +464,7 @@ class Chart extends Zoomable {
     const { scene, top, bottom } = this;
     g.fillStyle = Colours.named("ink");
     for (const tick of scene.elections) g.fillRect(this.x(tick.at) - 1, bottom - 9, 2, 9);
-    for (const [at, word, ink] of [[scene.healed, "healed", "soft"], [scene.violation, "violation", "bad"]]) {
+    for (const [at, word, ink] of [[scene.final_checks, "final checks", "soft"], [scene.violation, "violation", "bad"]]) {
       if (at === null || at === undefined) continue;
       const x = Math.round(this.x(at)) + 0.5;
       g.strokeStyle = g.fillStyle = Colours.named(ink); g.lineWidth = word === "violation" ? 2 : 1;
@@ -418,7 +476,7 @@ class Chart extends Zoomable {
   hover(event) {
     const { offsetX: px, offsetY: py } = event, lines = [];
     if (!this.yRange || px < this.left || px > this.width - this.right) { Tip.hide(); return; }
-    const found = this.panel.rows.length ? this.cellAt(px, py) : this.nearest(px, py);
+    const found = this.thingAt(px, py);
     this.pointed = found && found.x !== undefined ? found : null;
     if (found) lines.push(found.text);
     if (this.panel.timed) {
@@ -431,6 +489,24 @@ class Chart extends Zoomable {
     }
     if (lines.length) Tip.show(lines.slice(0, 12).join("\n"), event.clientX, event.clientY); else Tip.hide();
     this.schedule();
+  }
+  // What a pixel shows, as its text and perhaps the point to mark.
+  thingAt(px, py) {
+    if (this.panel.rows.length) return this.cellAt(px, py);
+    if (this.panel.heat) return this.tileAt(px, py);
+    if (this.layers.length && this.layers.every(({ draw }) => draw === "steps")) return this.stepsAt(px);
+    return this.nearest(px, py);
+  }
+  tileAt(px, py) {
+    const { tiles, column_s: width, unit } = this.panel.heat, pointed = Math.floor(this.value(px) / width);
+    const tile = tiles.find(([column, row]) => column === pointed && this.y(this.heatEdge(row + 1)) - 1 <= py && py <= this.y(this.heatEdge(row)) + 1);
+    if (!tile) return null;
+    const [low, high] = [tile[1], tile[1] + 1].map((edge) => labelOf(Number(this.heatEdge(edge).toPrecision(2)), this.panel.y));
+    return { text: `${unit} from ${low} to ${high}: ${tile[2].toLocaleString("en")}` };
+  }
+  stepsAt(px) {
+    const valueOf = (layer) => `${layer.name.replace(/ \(.*\)$/, "")}: ${stepAt(layer, this.value(px)) ?? 0}`;
+    return { text: this.layers.map(valueOf).join("\n") };
   }
   nearest(px, py) {
     let best = null, least = 30 * 30;
@@ -449,7 +525,7 @@ class Chart extends Zoomable {
     return best;
   }
   cellAt(px, py) {
-    const at = this.value(px), row = Math.floor((py - this.top) / 24);
+    const at = this.value(px), row = Math.floor((py - this.top) / RIBBON_ROW);
     const cells = this.panel.cells.filter((cell) => cell.row === row && cell.from <= at && at <= cell.to);
     return cells.length ? { text: this.panel.rows[row] + ": " + cells.map((cell) => cell.text).join(", ") } : null;
   }

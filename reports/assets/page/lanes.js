@@ -36,6 +36,12 @@ function defineLanes(Zoomable, Colours, Tip) {
 
     get hasMore() { return this.history.data.lanes.length > MOST_LANES; }
 
+    /** What a saved picture must say that it leaves out. */
+    get footnote() {
+      const all = this.history.data.lanes.length;
+      return this.shown.length < all ? `${this.shown.length} of ${all} nodes` : "";
+    }
+
     /** The colours and names of what the lanes have. */
     get legend() {
       const kinds = new Set(["up", ...this.shown.flatMap(({ rows }) => rows.flat().map((span) => span.kind))]);
@@ -89,7 +95,7 @@ function defineLanes(Zoomable, Colours, Tip) {
       const width = this.width - this.left - this.right, at = this.x(this.view.at / 1e3);
       g.fillStyle = Colours.named("link");
       g.textBaseline = "top";
-      if (at >= this.left && at <= this.left + width) this.label(g, `${(this.view.at / 1e3).toFixed(3)} s`, at, 2);
+      if (!Zoomable.isSaving && at >= this.left && at <= this.left + width) this.label(g, `${(this.view.at / 1e3).toFixed(3)} s`, at, 2);
       g.save();
       this.clip(g, this.top, this.bottom);
       for (const { lane, top, rows } of this.shown) {

@@ -20,7 +20,6 @@ function legendSign(draw, colour, opacity) {
     g.reset(); g.scale(2, 2); g.strokeStyle = g.fillStyle = typeof colour === "string" ? Colours.named(colour) : Colours.of(colour); g.lineWidth = 2;
     if (draw === "square") { g.globalAlpha = opacity ?? 0.5; g.fillRect(5, 1, 12, 10); g.globalAlpha = opacity ?? 1; g.lineWidth = 1; g.strokeRect(5.5, 1.5, 11, 9); return; }
     if (draw === "tick") { g.beginPath(); g.moveTo(11, 1); g.lineTo(11, 11); g.stroke(); return; }
-    if (draw === "strip") { g.fillRect(3, 1, 16, 3); return; }
     if (draw === "mark") { g.arc(11, 6, 6, 0, 7); g.fill(); g.strokeStyle = Colours.named("ground"); g.lineWidth = 1.2; Zoomable.prototype.sign(g, "crosses", 11, 6, 2.5); return; }
     if (["circles", "crosses", "triangles"].includes(draw)) { Zoomable.prototype.sign(g, draw, 11, 6, 3.5); return; }
     g.setLineDash(draw === "dashes" ? [5, 3] : []);
@@ -33,6 +32,10 @@ function legendSign(draw, colour, opacity) {
 
 function legendOf(chart, panel, scene) {
   const legend = make("div", { class: "legend" });
+  for (const shade of panel.heat?.shades ?? []) {
+    const unit = shade === panel.heat.shades.at(-1) ? ` ${panel.heat.unit}` : "";
+    legend.append(make("span", {}, legendSign("square", shade.colour, shade.strength), shade.text + unit));
+  }
   for (const layer of panel.layers) {
     const entry = make("button", { type: "button", title: "show or hide", "aria-pressed": "true" }, legendSign(layer.draw, layer.colour), layer.name);
     entry.addEventListener("click", () => chart.toggle(layer.name));
@@ -40,11 +43,7 @@ function legendOf(chart, panel, scene) {
     legend.append(entry);
   }
   for (const [colour, word] of panel.legend) legend.append(make("span", {}, legendSign("square", colour), word));
-  if (panel.timed) {
-    if (!scene.has_lanes) for (const [colour, kind] of scene.kinds) legend.append(make("span", {}, legendSign("square", colour), kind));
-    else if (scene.bands.length) legend.append(make("span", {}, legendSign("strip", 7), "fault"));
-    if (scene.elections.length) legend.append(make("span", {}, legendSign("tick", "ink"), "leader elected"));
-  }
+  if (panel.timed && scene.elections.length) legend.append(make("span", {}, legendSign("tick", "ink"), "leader elected"));
   return legend;
 }
 
@@ -54,29 +53,9 @@ function actionButton(text, title, act) {
   return element;
 }
 
-// Downloads a chart as it is shown, with its title and its legend.
-function saveButton(chart, title) {
-  return actionButton("save", "save this chart as PNG", () => {
-    chart.paint();
-    const { canvas, width, height } = chart, picture = make("canvas"), g = picture.getContext("2d"), font = "13px system-ui, sans-serif";
-    g.font = font;
-    let x = 10, y = 44;
-    const entries = [...canvas.parentElement.querySelectorAll(".legend > :not([aria-pressed=false])")].map((entry) => {
-      const room = g.measureText(entry.textContent).width + 42;
-      if (x > 10 && x + room > width) { x = 10; y += 20; }
-      x += room;
-      return [entry, x - room, y];
-    });
-    Object.assign(picture, { width: 2 * width, height: 2 * (y + 12 + height) });
-    g.scale(2, 2);
-    g.fillStyle = Colours.named("ground"); g.fillRect(0, 0, width, y + 12 + height);
-    g.fillStyle = Colours.named("ink"); g.textBaseline = "middle";
-    g.font = "600 15px system-ui, sans-serif"; g.fillText(title, 10, 18, width - 20);
-    g.font = font;
-    for (const [entry, left, middle] of entries) { g.drawImage(entry.firstChild, left, middle - 6, 22, 12); g.fillText(entry.textContent, left + 26, middle); }
-    g.drawImage(canvas, 0, y + 12, width, height);
-    make("a", { href: picture.toDataURL("image/png"), download: canvas.id.replace(/^chart-/, "") + ".png" }).click();
-  });
+// `caption` says whose chart it is, and what it leaves out.
+function saveButton(chart, title, caption) {
+  return actionButton("save", "save this chart as PNG", () => saveChart(chart, title, caption, Zoomable, Colours.named));
 }
 
 function zoomButtons(view) {
@@ -86,36 +65,28 @@ function zoomButtons(view) {
   ];
 }
 
+// Adds a chart below its title, its note on what it leaves out, and its legend.
+function addFigure(place, chart, { title, note }, scene, legend) {
+  const save = saveButton(chart, title, [scene.subject, note].filter(Boolean).join(" · "));
+  const bar = make("div", { class: "bar" }, make("h3", {}, title), ...zoomButtons(chart.view), save);
+  const left = note ? [make("p", { class: "hint" }, note)] : [];
+  place.append(make("figure", {}, bar, ...left, legend, chart.canvas, make("figcaption", { class: "hint" })));
+}
+
 function figure(place, panel, scene, shared) {
-  const view = panel.timed ? shared : new SharedView(panel.x.from, panel.x.to);
-  const canvas = make("canvas", { id: "chart-" + panel.id });
-  const chart = new Chart(canvas, panel, scene, view);
-  const bar = make("div", { class: "bar" }, make("h3", {}, panel.title), ...zoomButtons(view), saveButton(chart, panel.title));
-  place.append(make("figure", {}, bar, legendOf(chart, panel, scene), canvas, make("figcaption", { class: "hint" })));
+  const view = panel.timed ? shared : new SharedView(panel.x.from, panel.x.to, panel.x.log);
+  const chart = new Chart(make("canvas", { id: "chart-" + panel.id }), panel, scene, view);
+  addFigure(place, chart, panel, scene, legendOf(chart, panel, scene));
 }
 
-// The partition charts: one is shown at a time.
-function partitions(place, panels, scene, shared) {
-  if (!panels.length) return;
-  const select = make("select", { "aria-label": "partition" });
-  const figures = panels.map((panel, n) => {
-    const holder = make("div");
-    figure(holder, panel, scene, shared);
-    holder.hidden = n > 0;
-    select.append(make("option", { value: String(n) }, panel.title.split(":")[0]));
-    return holder;
-  });
-  const show = () => figures.forEach((holder, n) => { holder.hidden = n !== select.selectedIndex; });
-  select.addEventListener("change", () => { show(); if (shared.at !== null) { shared.partition = select.selectedOptions[0].text; shared.changed(); } });
-  shared.charts.push({ changed() {
-    const chosen = [...select.options].findIndex((option) => option.text === shared.partition);
-    if (chosen >= 0) { select.selectedIndex = chosen; show(); }
-  } });
-  if (panels.length > 1) place.append(make("p", {}, select));
-  place.append(...figures);
+function timeline(place, data, shared) {
+  const chart = new Timeline(make("canvas", { id: "timeline" }), data.timeline, data.scene, shared);
+  const entries = [[0, "send ok"], [1, "outcome unknown"], [3, "failed"], [5, "poll"]];
+  const legend = make("div", { class: "legend" }, ...entries.map(([colour, name]) => make("span", {}, legendSign("square", colour, 1), name)));
+  addFigure(place, chart, { title: "Operations of each client", note: data.timeline.note }, data.scene, legend);
 }
 
-function spaceTime(place, data, shared) {
+function spaceTime(place, data, shared, subject) {
   if (!data.windows.length) { place.append(make("p", { class: "hint" }, "The run left no trace.")); return; }
   // Colours go to the kinds of messages that there are; the most frequent ones come first.
   const counts = data.apis.map(() => 0);
@@ -149,7 +120,7 @@ function spaceTime(place, data, shared) {
     more.addEventListener("click", () => diagram.expand());
     less.addEventListener("click", () => diagram.narrow());
     diagram.onshown();
-    const bar = make("div", { class: "bar" }, ...zoomButtons(diagram.view), more, less, saveButton(diagram, "Messages: " + data.windows[n].title), said);
+    const bar = make("div", { class: "bar" }, ...zoomButtons(diagram.view), more, less, saveButton(diagram, "Messages: " + data.windows[n].title, subject), said);
     holder.replaceChildren(make("figure", {}, bar, filter, canvas));
     const chain = data.windows[n].chain;
     if (chain.length) {
@@ -199,7 +170,7 @@ function cluster(data, shared) {
     if (lanes.marks.length) legend.append(make("span", {}, legendSign("mark", "bad"), "violation"));
   } });
   const title = make("h3", {}, "Nodes ", make("span", { class: "hint" }, "Click a lane, a chart or a step to move the cursor."));
-  const bar = make("div", { class: "bar" }, title, select, more, ...zoomButtons(shared), toSteps, saveButton(lanes, "Nodes"));
+  const bar = make("div", { class: "bar" }, title, select, more, ...zoomButtons(shared), toSteps, saveButton(lanes, "Nodes", data.scene.subject));
   document.getElementById("lanes-place").append(make("figure", {}, bar, legend, canvas));
   showCursor(document.getElementById("cursor"), make, history, shared);
 }
@@ -264,10 +235,15 @@ function printing() {
 
 function themeButton() {
   const button = document.getElementById("theme");
+  // A browser may refuse storage to a page from a file, and the choice then lasts until the page is closed.
+  const stored = (use) => { try { return use(localStorage); } catch { return null; } };
+  const chosen = stored((storage) => storage.getItem("tribunal-theme"));
+  if (chosen) { document.documentElement.dataset.theme = chosen; paintAll(); }
   const dark = () => (document.documentElement.dataset.theme || (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light")) === "dark";
   const name = () => { button.textContent = dark() ? "light" : "dark"; };
   button.addEventListener("click", () => {
     document.documentElement.dataset.theme = dark() ? "light" : "dark";
+    stored((storage) => storage.setItem("tribunal-theme", document.documentElement.dataset.theme));
     name();
     paintAll();
   });
@@ -277,32 +253,21 @@ function themeButton() {
 
 {
   const data = JSON.parse(document.getElementById("data").textContent);
-  Object.assign(data.scene, data.overlay, { has_lanes: Boolean(data.cluster) });
   const shared = new SharedView(data.from, data.to);
+  themeButton();
   if (data.cluster) cluster(data, shared);
-  const offsets = data.panels.filter((panel) => panel.id.startsWith("offsets-"));
-  for (const panel of data.panels) {
-    const place = document.querySelector(`[data-panels~="${panel.id}"]`);
-    if (place && !offsets.includes(panel)) figure(place, panel, data.scene, shared);
-  }
-  for (const [selector, internal] of [["[data-offsets]", false], ["[data-internal-offsets]", true]]) {
-    const place = document.querySelector(selector);
-    if (place) partitions(place, offsets.filter((panel) => panel.id.startsWith("offsets-__") === internal), data.scene, shared);
-  }
+  const scopes = followScope(shared, data, (place, panel, scene) => figure(place, panel, scene, shared));
   const names = data.cluster?.partitions.map(({ name }) => name) ?? [];
+  const offsets = document.querySelector("[data-offsets]");
+  if (offsets) followPartition(offsets, shared, names, (place, panel) => figure(place, panel, data.scene, shared));
   steps(shared, names);
   const operations = document.getElementById("operations-place");
-  if (operations && data.timeline.operations.length) {
-    const canvas = make("canvas", { id: "timeline" });
-    const title = "Operations of each client", save = saveButton(new Timeline(canvas, data.timeline, data.scene, shared), title);
-    operations.append(make("figure", {}, make("div", { class: "bar" }, make("h3", {}, title), ...zoomButtons(shared), save), canvas));
-  }
+  if (operations && data.timeline.operations.length) timeline(operations, data, shared);
   const diagram = document.getElementById("spacetime-place");
-  if (diagram) spaceTime(diagram, data.spacetime, shared);
+  if (diagram) spaceTime(diagram, data.spacetime, shared, data.scene.subject);
   stackTables();
   if (document.getElementById("log")) showLog(shared);
-  copyButtons(keepInLink(shared, names));
+  copyButtons(keepInLink(shared, names, scopes));
   shared.changed();
   printing();
-  themeButton();
 }

@@ -5,7 +5,7 @@ class Timeline extends Zoomable {
   constructor(canvas, data, scene, view) {
     const rows = data.clients.map(() => 0);
     super(canvas, view, 0);
-    Object.assign(this, { data, scene, top: 6 });
+    Object.assign(this, { data, scene, top: 6 + faultRows(scene) * FAULT_ROW });
     this.arrange(rows);
     canvas.setAttribute("role", "img");
     canvas.setAttribute("aria-label", "Operations of each client over time. Keys: plus and minus zoom, arrows move, 0 shows all.");
@@ -29,7 +29,8 @@ class Timeline extends Zoomable {
   y(bar) { return this.tops[bar.client] + 6 + bar.lane * 7; }
   draw(g) {
     this.rowNames(g, this.data.clients.map((name, row) => [name, this.tops[row] + this.heights[row] / 2]));
-    g.save(); this.clip(g, this.top, this.bottom); this.bands(g, this.scene, this.top, this.bottom); g.restore();
+    this.faults(g, this.scene);
+    this.explain();
     this.timeAxis(g, this.top, this.bottom, "simulated time (s)");
     g.strokeStyle = Colours.named("line");
     for (const top of this.tops.slice(1)) { g.beginPath(); g.moveTo(this.left, top + 0.5); g.lineTo(this.width - this.right, top + 0.5); g.stroke(); }

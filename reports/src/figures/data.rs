@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 
 use crate::figures::activity::Activity;
+use crate::figures::cluster::ClusterRecord;
 use crate::figures::operations::OperationFile;
 use crate::figures::replica_rows::ReplicaRows;
 use crate::figures::replicas::Replicas;
 use crate::figures::summary::Summary;
-use crate::figures::totals::{Frame, Totals};
+use crate::figures::totals::{Frame, Totals, UNAVAILABLE_AFTER_S};
 use crate::files::groups::GroupRecord;
 use crate::files::lines::read_lines;
 use crate::files::run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord};
@@ -31,6 +32,8 @@ pub struct Data {
     pub faults: Vec<FaultRecord>,
     /// The events of consumer groups other than commits, in the order of time.
     pub groups: Vec<GroupRecord>,
+    /// The changes of the cluster, in the order of time. Empty for a folder without `cluster.jsonl`.
+    pub(crate) changes: Vec<ClusterRecord>,
     /// The plan's text.
     pub plan: String,
     /// The sums of the workload's operations.
@@ -56,13 +59,14 @@ impl Data {
         let verdict = folder.read_verdict()?;
         let path = |name: &str| folder.path().join(name);
         let run = if path("run.json").exists() { folder.read_run()? } else { unrecorded(&verdict) };
+        let conditions = folder.read_conditions()?;
         let summary = Summary::read(folder)?;
         let is_summed_up = summary.is_some();
         let (bins, mut totals, replica_rows, activity) = match summary {
             Some(Summary { bins, totals, replicas, activity }) => {
                 (bins, totals, ReplicaRows::Kept(replicas), Some(activity))
             }
-            None => (Bins::of(run.end_s), empty_totals(&run), ReplicaRows::File(path("series.csv")), None),
+            None => (Bins::of(run.end_s), empty_totals(&run, &conditions), ReplicaRows::File(path("series.csv")), None),
         };
         let groups = read_lines(&path("groups.jsonl"), |kept, record: GroupRecord| {
             if !is_summed_up {
@@ -72,13 +76,20 @@ impl Data {
                 kept.push(record);
             }
         })?;
+        let replicas = Replicas::read(&replica_rows, bins, |row, name| {
+            if !is_summed_up && row.state.leader {
+                let partition = totals.labels.partitions.number(&name.partition);
+                totals.writes.tenures(partition).note_leader(row.time_s, name.broker, row.state);
+            }
+        })?;
         let mut data = Data {
             properties: folder.read_properties()?,
-            conditions: folder.read_conditions()?,
+            changes: ClusterRecord::read_all(folder)?,
             faults: folder.read_faults()?,
             plan: text(&path("plan.toml"))?,
             waits: folder.read_waits()?,
-            replicas: Replicas::read(&replica_rows, bins)?,
+            conditions,
+            replicas,
             groups,
             totals,
             replica_rows,
@@ -93,15 +104,11 @@ impl Data {
         Ok(data)
     }
 
-    /// Adds the operations of a file to the totals, after the faults, elections and starts of groups by which they count.
+    /// Adds the operations of a file to the totals, after the faults and starts of groups by which they count.
     fn add_operations(&mut self, path: &Path) -> Result<(), ReportError> {
         let totals = &mut self.totals;
         for time_s in self.faults.iter().flat_map(|fault| [Some(fault.began_s), fault.ended_s]).flatten() {
             totals.writes.note_fault_time(time_s);
-        }
-        for start in &self.replicas.leader_starts {
-            let partition = totals.labels.partitions.number(&start.partition);
-            totals.writes.note_leader_start(partition, start.time_s);
         }
         for (name, time_s) in self.waits.iter().flat_map(|waits| &waits.group_starts_s) {
             let group = totals.labels.groups.number(name);
@@ -117,6 +124,16 @@ impl Data {
     /// Whether the simulator made the run. Otherwise its brokers were real.
     pub fn is_simulated(&self) -> bool {
         !self.verdict.seed.is_empty() && !self.verdict.notes.iter().any(|note| note.starts_with(crate::REAL_BROKERS))
+    }
+
+    /// What has decided the course of the run, such as `seed 0x2`.
+    pub(crate) fn origin(&self) -> String {
+        if self.is_simulated() { format!("seed {}", self.verdict.seed) } else { "in real time".to_owned() }
+    }
+
+    /// The time in seconds within which a send counts as available.
+    pub(crate) fn available_within_s(&self) -> f64 {
+        self.totals.frame.available_within_s
     }
 
     /// The role of the client called `name`.
@@ -152,7 +169,14 @@ fn text(path: &Path) -> Result<String, ReportError> {
 }
 
 /// Totals for the files of a run, which keep every latency to the microsecond.
-fn empty_totals(run: &RunRecord) -> Totals {
+fn empty_totals(run: &RunRecord, conditions: &crate::Conditions) -> Totals {
     let clients = run.nodes.iter().filter(|node| matches!(node.role, Role::Consumer | Role::Producer)).count();
-    Totals::new(Frame { bins: Bins::of(run.end_s), length_s: run.end_s, clients, is_rounded: false })
+    let available_within_s = conditions.available_within_s.unwrap_or(UNAVAILABLE_AFTER_S);
+    Totals::new(Frame {
+        bins: Bins::of(run.end_s),
+        length_s: run.end_s,
+        clients,
+        is_rounded: false,
+        available_within_s,
+    })
 }

@@ -12,6 +12,7 @@ pub mod operations;
 pub(crate) mod reading;
 pub(crate) mod replica_rows;
 pub mod replicas;
+pub(crate) mod selection;
 pub mod series;
 pub(crate) mod statistics;
 pub(crate) mod summary;

@@ -266,8 +266,19 @@ impl Sends {
     }
 }
 
+/// Follows the name of a topic in the row of its records that never got a partition.
+pub(crate) const NO_PARTITION: &str = ", no partition";
+
+/// The topic in the name of a partition.
+pub(crate) fn topic_of(partition: &str) -> &str {
+    partition_order(partition).0
+}
+
 /// The sort key of a partition's name: by topic, then by number.
 pub(crate) fn partition_order(name: &str) -> (&str, u32) {
+    if let Some(topic) = name.strip_suffix(NO_PARTITION) {
+        return (topic, u32::MAX);
+    }
     match name.rsplit_once('/') {
         Some((topic, number)) => (topic, number.parse().unwrap_or(0)),
         None => (name, 0),

@@ -46,7 +46,8 @@ fn series_of(folder: &RunFolder, data: &Data, activity: Activity) -> Result<Seri
         Some(_) => Sends::default(),
         None => Sends::read(&folder.path().join("operations.csv"), &data.run)?,
     };
-    Ok(Series::of(data, activity, &sends))
+    let answer = folder.read_answer()?;
+    Ok(Series::of(data, activity, &sends, answer.figures.or(answer.figures_so_far)))
 }
 
 /// The activity and the excerpts of a run, from its trace or from what a long run has stored. `None` if it has neither.

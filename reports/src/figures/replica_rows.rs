@@ -151,8 +151,8 @@ impl KeptRows {
         }
     }
 
-    /// Takes the next state of a replica, in the order of time. Returns whether it is more than growth of its offsets.
-    pub(crate) fn add(&mut self, time_s: f64, replica: u32, state: ReplicaState, bins: Bins) -> bool {
+    /// Takes the next state of a replica, in the order of time.
+    pub(crate) fn add(&mut self, time_s: f64, replica: u32, state: ReplicaState, bins: Bins) {
         if self.period_end_s.is_none_or(|end_s| time_s >= end_s) {
             self.begin_period(time_s, bins);
         }
@@ -170,7 +170,6 @@ impl KeptRows {
                 self.rows.push(Row { time_s, growing_ms: 0, replica, state });
             }
         }
-        !is_growth
     }
 
     /// Begins the period of a time. It ends with the bin, with the first millisecond of the bin, or at an exact time.

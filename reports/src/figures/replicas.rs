@@ -88,7 +88,7 @@ pub struct Truncation {
 /// The replicas of a run over time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Replicas {
-    /// The partitions, by topic and number. Internal topics come last, because charts show only the first few.
+    /// The partitions, by topic and number. Internal topics come last.
     pub partitions: Vec<String>,
     /// Every replica, by partition and broker.
     pub all: Vec<Replica>,
@@ -137,8 +137,12 @@ struct Reading {
 }
 
 impl Replicas {
-    /// Reads the rows of a run.
-    pub(crate) fn read(rows: &ReplicaRows, bins: Bins) -> Result<Replicas, ReportError> {
+    /// Reads the rows of a run, and shows each to `observe` as well.
+    pub(crate) fn read(
+        rows: &ReplicaRows,
+        bins: Bins,
+        mut observe: impl FnMut(Row, &ReplicaName),
+    ) -> Result<Replicas, ReportError> {
         let mut reading = Reading {
             bins,
             partition_names: Numbered::default(),
@@ -146,7 +150,10 @@ impl Replicas {
             replicas: Vec::new(),
             out: Replicas::default(),
         };
-        rows.for_each(|row, name| reading.take(row, name))?;
+        rows.for_each(|row, name| {
+            reading.take(row, name);
+            observe(row, name);
+        })?;
         Ok(reading.finish())
     }
 
@@ -157,15 +164,6 @@ impl Replicas {
         &self.all[first..first + count]
     }
 
-    /// The starts of leaders by partition, each list in the order of time.
-    pub(crate) fn leader_starts_by_partition(&self) -> BTreeMap<&str, Vec<&LeaderStart>> {
-        let mut by_partition = BTreeMap::<&str, Vec<_>>::new();
-        for start in &self.leader_starts {
-            by_partition.entry(&start.partition).or_default().push(start);
-        }
-        by_partition
-    }
-
     /// The changes of ISRs by partition, each list in the order of time.
     pub(crate) fn isr_by_partition(&self) -> BTreeMap<&str, Vec<&IsrChange>> {
         let mut by_partition = BTreeMap::<&str, Vec<_>>::new();
@@ -173,19 +171,6 @@ impl Replicas {
             by_partition.entry(&change.partition).or_default().push(change);
         }
         by_partition
-    }
-
-    /// At most `most` of these partitions, in their order: those with the most elections during the workload, and among
-    /// equals those whose ISR has changed most often.
-    pub(crate) fn most_disturbed<'p>(&self, partitions: &'p [String], most: usize) -> Vec<&'p String> {
-        let mut disturbances = BTreeMap::<&str, (usize, usize)>::new();
-        for start in self.leader_starts.iter().filter(|start| start.time_s >= 0.0) {
-            disturbances.entry(&start.partition).or_default().0 += 1;
-        }
-        for change in self.isr.iter().filter(|change| change.time_s >= 0.0) {
-            disturbances.entry(&change.partition).or_default().1 += 1;
-        }
-        highest(partitions, most, |name| disturbances.get(name.as_str()).copied())
     }
 
     /// Records the truncation, the new epoch and the start as leader that a row shows. `was` is the replica's earlier state.
@@ -205,15 +190,6 @@ impl Replicas {
             self.leader_starts.push(LeaderStart { time_s, partition: partition.clone(), broker, epoch });
         }
     }
-}
-
-/// At most `most` items, in their order: those with the highest ranks, and among equals the first ones.
-pub(crate) fn highest<T, R: Ord>(items: &[T], most: usize, rank: impl Fn(&T) -> R) -> Vec<&T> {
-    let mut ranked = Vec::from_iter(items.iter().map(|item| std::cmp::Reverse(rank(item))).zip(0..items.len()));
-    ranked.sort_unstable();
-    ranked.truncate(most);
-    ranked.sort_unstable_by_key(|(_, index)| *index);
-    ranked.into_iter().map(|(_, index)| &items[index]).collect()
 }
 
 impl Reading {

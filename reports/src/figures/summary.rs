@@ -81,6 +81,8 @@ pub struct Outline {
     pub length_s: f64,
     /// The number of clients of the workload.
     pub clients: usize,
+    /// A send that takes longer than this many seconds is unavailable.
+    pub available_within_s: f64,
 }
 
 /// A fault that has begun. Times are seconds since the workload's zero.
@@ -99,6 +101,7 @@ pub struct FaultTimes {
 pub struct ReplicaHandle {
     replica: u32,
     partition: u32,
+    broker: u32,
 }
 
 /// Computes the figures of a long run while it goes on.
@@ -117,11 +120,11 @@ pub struct Summarizer {
 
 impl Summarizer {
     /// A summarizer that has seen nothing.
-    pub fn new(Outline { zero_ns, length_s, clients }: Outline) -> Summarizer {
+    pub fn new(Outline { zero_ns, length_s, clients, available_within_s }: Outline) -> Summarizer {
         let bins = Bins::endless(Bins::of(length_s).width_s);
         Summarizer {
             bins,
-            totals: Totals::new(Frame { bins, length_s, clients, is_rounded: true }),
+            totals: Totals::new(Frame { bins, length_s, clients, is_rounded: true, available_within_s }),
             replicas: KeptRows::default(),
             activity: ActivityMeter::new(zero_ns, bins),
             excerpts: Excerpts::new(zero_ns, [excerpts::BEGINNING]),
@@ -188,14 +191,18 @@ impl Summarizer {
     /// The handle of a broker's replica of a partition, such as `orders/0`.
     pub fn replica(&mut self, partition: String, broker: u32) -> ReplicaHandle {
         let number = self.totals.labels.partitions.number(&partition);
-        ReplicaHandle { replica: self.replicas.names.number(&ReplicaName { partition, broker }), partition: number }
+        ReplicaHandle {
+            replica: self.replicas.names.number(&ReplicaName { partition, broker }),
+            partition: number,
+            broker,
+        }
     }
 
     /// Takes the next state of a replica, in the order of time.
     pub fn add_replica_state(&mut self, time_s: f64, handle: ReplicaHandle, state: ReplicaState) {
-        let is_change = self.replicas.add(time_s, handle.replica, state, self.bins);
-        if is_change && state.leader {
-            self.totals.writes.note_leader_start(handle.partition, time_s);
+        self.replicas.add(time_s, handle.replica, state, self.bins);
+        if state.leader {
+            self.totals.writes.tenures(handle.partition).note_leader(time_s, handle.broker, state);
         }
     }
 

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Scope;
+
 /// What the figures of a run depend on, and what they were held to.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -30,6 +32,9 @@ pub struct Conditions {
 pub struct ObjectiveRecord {
     /// Such as `p99 latency`.
     pub name: String,
+    /// The topic that it limits. `None` for all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
     /// The unit of the values.
     pub unit: String,
     /// The limit.
@@ -46,6 +51,12 @@ pub struct ObjectiveRecord {
 impl ObjectiveRecord {
     pub(crate) fn chart(&self) -> String {
         format!("objective-{}", self.name.replace(|c: char| !c.is_ascii_alphanumeric(), "-"))
+    }
+
+    /// Whether it is a limit on the latency of the sends to a topic, or to the whole cluster.
+    pub(crate) fn limits_send_latency_of(&self, scope: &Scope) -> bool {
+        let own_scope = self.topic.clone().map_or(Scope::Cluster, Scope::Topic);
+        self.unit == "ms" && !self.name.contains(" delivery latency") && own_scope == *scope
     }
 
     pub(crate) fn result(&self) -> &'static str {

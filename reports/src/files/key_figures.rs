@@ -300,11 +300,11 @@ impl KeyFigures {
     /// The topics and then the groups, each with the worst first. Empty for a run with at most one of each, whose figures
     /// say it all.
     pub(crate) fn distinct_parts(&self) -> Vec<Scope> {
-        if self.topics.len() <= 1 && self.groups.len() <= 1 {
-            return Vec::new();
-        }
         let topics = self.topics.keys().cloned().map(Scope::Topic);
         let mut parts = Vec::from_iter(topics.chain(self.groups.keys().cloned().map(Scope::Group)));
+        if !Scope::are_several_of_a_kind(&parts) {
+            return Vec::new();
+        }
         sort_worst_first(&mut parts, |scope| self.of(scope).map(|own| own.severity()).unwrap_or_default());
         parts
     }
@@ -332,7 +332,7 @@ pub(crate) struct Severity {
 }
 
 /// Puts the topics before the groups, and among each the worst first. Equals keep their order.
-pub(crate) fn sort_worst_first(parts: &mut Vec<Scope>, severity: impl Fn(&Scope) -> Severity) {
+pub(crate) fn sort_worst_first<S: Ord + Copy>(parts: &mut Vec<Scope>, severity: impl Fn(&Scope) -> S) {
     let mut ranked = Vec::from_iter(parts.drain(..).map(|scope| (severity(&scope), scope)));
     ranked.stable_sort_by_key(|(severity, scope)| (scope.is_group(), std::cmp::Reverse(*severity)));
     parts.extend(ranked.into_iter().map(|(_, scope)| scope));

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::words::{list, spell_brokers};
+
 /// The version of the format of `run.json` that this crate writes, and the only one it reads.
 pub const RUN_FORMAT: u32 = 1;
 
@@ -151,14 +153,25 @@ impl FaultRecord {
         self.spared.is_empty() || !self.nodes.is_empty()
     }
 
-    /// The kind and the targets of the fault, in a few words.
-    pub fn title(&self) -> String {
+    /// The fault as its user knows it: its name, or else its kind with the targets that the scenario gives.
+    pub fn written_title(&self) -> String {
+        if let Some(name) = &self.name {
+            return name.clone();
+        }
         // Further input has no target.
         if self.kind == "input" {
-            "further input".to_owned()
-        } else {
-            format!("{} {}", self.kind, self.whom()).trim_end().to_owned()
+            return "further input".to_owned();
         }
+        let whom = if self.targets.is_empty() || !self.spared.is_empty() { self.whom() } else { list(&self.targets) };
+        format!("{} {whom}", self.kind).trim_end().to_owned()
+    }
+
+    /// The [written title](Self::written_title). If a target such as `leader:orders/0` has meant one broker, that follows.
+    pub fn title(&self) -> String {
+        let written = self.written_title();
+        let ([target], [node], None) = (&self.targets[..], &self.nodes[..], &self.name) else { return written };
+        let node = spell_brokers(node, &[]);
+        if node.starts_with("broker ") && node != *target { format!("{written} ({node})") } else { written }
     }
 
     /// The targets that it affected, and those that it spared.

@@ -24,6 +24,12 @@ impl Scope {
         }
     }
 
+    /// Whether these are several topics or several groups.
+    pub(crate) fn are_several_of_a_kind(parts: &[Scope]) -> bool {
+        let groups = parts.iter().filter(|part| part.is_group()).count();
+        groups > 1 || parts.len() - groups > 1
+    }
+
     /// Whether it is a group, which has figures of reads but none of sends.
     pub fn is_group(&self) -> bool {
         matches!(self, Scope::Group(_))

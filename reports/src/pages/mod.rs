@@ -5,6 +5,7 @@
 pub mod cases;
 pub mod charts;
 pub mod compare;
+pub(crate) mod excerpt;
 pub(crate) mod export;
 pub mod machine;
 pub mod overview;

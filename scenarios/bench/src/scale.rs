@@ -69,7 +69,7 @@ pub(super) fn measure(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Fi
 type Lines = BTreeMap<(u32, u32), Vec<(f64, f64)>>;
 
 fn plot(lines: &Lines) -> Panel {
-    let axis = |label: &str, from, to, log| Axis { label: label.to_owned(), from, to, log, names: Vec::new() };
+    let axis = |label: &str, from, to, log| Axis { log, ..charts::axis(label, from, to) };
     let most = lines.values().flatten().map(|point| point.1).fold(0.0, f64::max);
     let layers = lines.iter().zip(0..).map(|(((brokers, groups), points), colour)| Layer {
         name: format!("{brokers} brokers, {groups} groups"),

@@ -17,9 +17,9 @@ mod state;
 
 use serde::Serialize;
 
+use crate::ReportError;
 use crate::figures::data::Data;
 use crate::figures::excerpts::Excerpts;
-use crate::{ReportError, RunFolder};
 
 pub(crate) use crate::figures::cluster::lanes::Lane;
 pub(crate) use crate::figures::cluster::partitions::{Detail, Partition};
@@ -45,15 +45,9 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// `excerpts` are those of the trace, if the run has one.
-    pub(crate) fn read(
-        folder: &RunFolder,
-        data: &Data,
-        excerpts: Option<&Excerpts>,
-        detail: &Detail,
-    ) -> Result<Cluster, ReportError> {
-        let records = ClusterRecord::read_all(folder)?;
-        let lanes = lanes::read(data, &records, excerpts);
-        let (partitions, has_follower_watermarks) = partitions::read(data, &records, detail)?;
+    pub(crate) fn read(data: &Data, excerpts: Option<&Excerpts>, detail: &Detail) -> Result<Cluster, ReportError> {
+        let lanes = lanes::read(data, &data.changes, excerpts);
+        let (partitions, has_follower_watermarks) = partitions::read(data, &data.changes, detail)?;
         let is_exact = data.is_simulated() && has_follower_watermarks;
         Ok(Cluster { end: millis(data.run.end_s), is_exact, lanes, partitions })
     }

@@ -111,7 +111,7 @@ impl ClusterRecord {
     }
 
     /// Reads `cluster.jsonl`. Empty for a folder without it.
-    pub(super) fn read_all(folder: &RunFolder) -> Result<Vec<ClusterRecord>, ReportError> {
+    pub(crate) fn read_all(folder: &RunFolder) -> Result<Vec<ClusterRecord>, ReportError> {
         read_lines(&folder.path().join(FILE), Vec::push)
     }
 }

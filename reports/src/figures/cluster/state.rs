@@ -55,8 +55,7 @@ impl ClusterState {
         let mut data = Data::read(folder)?;
         let (_, excerpts) = read_trace(folder, &mut data)?.unzip();
         let at = millis(data.run.end_s.min(time_s));
-        let cluster =
-            Cluster::read(folder, &data, excerpts.as_ref(), &Detail { times: vec![at], ..Detail::default() })?;
+        let cluster = Cluster::read(&data, excerpts.as_ref(), &Detail { times: vec![at], ..Detail::default() })?;
         let nodes = cluster.lanes.iter().map(|lane| NodeState { name: lane.name.clone(), states: states(lane, at) });
         Ok(ClusterState {
             time_s: at as f64 / 1e3,

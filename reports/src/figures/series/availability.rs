@@ -2,25 +2,25 @@
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
-use crate::Outage;
 use crate::figures::bins::Binned;
 use crate::figures::data::Data;
-use crate::figures::operations::{Operation, Outcome, Sends, by_partition};
+use crate::figures::operations::{NO_PARTITION, Operation, Outcome, Sends, by_partition};
+use crate::figures::selection::NumberedScope;
 use crate::figures::totals::{SendCounts, UNAVAILABLE_AFTER_S};
+use crate::{Outage, Scope};
 
 /// The success of sends. A record that was never sent and a slow commit count as one each, as in the key figures.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Availability {
-    /// The successes of all sends.
-    pub overall: Share,
     /// The successes by partition.
     pub partitions: Vec<Share>,
     /// The successes by client.
     pub clients: Vec<Share>,
     /// The windows in which a partition acknowledged nothing while a record waited, in the order of time.
     pub windows: Vec<Window>,
-    /// The longest wait of a partition for any acknowledgement, even if it is too short for a window.
-    pub longest_s: f64,
+    /// The longest wait for any acknowledgement in seconds, even if it is too short for a window, of each partition for which
+    /// it is known.
+    longest_s: SortedMap<String, f64>,
 }
 
 /// The sends of a partition or client, by the bin in which they were due.
@@ -35,6 +35,15 @@ pub struct Share {
 impl Share {
     fn without_sends(name: &str) -> Share {
         Share { name: name.to_owned(), counts: Binned::default() }
+    }
+
+    /// All sends of a topic or of the cluster.
+    pub(super) fn of_scope(data: &Data, scope: NumberedScope) -> Share {
+        let mut share = Share::default();
+        for stream in data.totals.writes.streams.iter().filter(|stream| scope.has(Some(stream.topic), None)) {
+            share.add(&stream.counts);
+        }
+        share
     }
 
     fn add(&mut self, counts: &Binned<SendCounts>) {
@@ -61,12 +70,6 @@ impl Share {
     pub(crate) fn prompt(&self) -> Option<f64> {
         let SendCounts { sends, prompt, .. } = self.sum();
         (sends > 0).then(|| prompt as f64 / sends as f64)
-    }
-
-    /// The number of sends that were not acknowledged promptly.
-    pub(crate) fn unavailable_sends(&self) -> u64 {
-        let sum = self.sum();
-        sum.sends.saturating_sub(sum.prompt)
     }
 }
 
@@ -96,7 +99,10 @@ impl Availability {
             Some(waits) => without_overlaps(&waits.outages),
             None => outages_of_sends(sends, data.run.end_s),
         };
-        all.longest_s = outages.iter().map(Window::length_s).fold(0.0, f64::max);
+        for outage in &outages {
+            let longest_s = all.longest_s.entry(outage.partition.clone()).or_default();
+            *longest_s = longest_s.max(outage.length_s());
+        }
         // A window's length is a difference of two times, which may round down.
         all.windows = outages.into_iter().filter(|window| window.length_s() + 1e-10 >= UNAVAILABLE_AFTER_S).collect();
         all.windows.stable_sort_by(|a, b| a.start_s.total_cmp(&b.start_s).then_with(|| a.partition.cmp(&b.partition)));
@@ -105,14 +111,12 @@ impl Availability {
         all
     }
 
-    /// The shares of the writes: overall, by partition and by client.
+    /// The shares of the writes: by partition and by client.
     fn without_outages(data: &Data) -> Availability {
         let (writes, labels) = (&data.totals.writes, &data.totals.labels);
-        let mut overall = Share::without_sends("all");
         let mut clients = SortedMap::new();
         for stream in &writes.streams {
             let client = labels.clients.name(stream.client);
-            overall.add(&stream.counts);
             clients.entry(client).or_insert_with(|| Share::without_sends(client)).add(&stream.counts);
         }
         let mut partitions = Vec::new();
@@ -122,7 +126,7 @@ impl Availability {
                 partitions.push(Share { name: name.clone(), counts: partition.counts.clone() });
             }
         }
-        Availability { overall, partitions, clients: clients.into_values().collect(), ..Availability::default() }
+        Availability { partitions, clients: clients.into_values().collect(), ..Availability::default() }
     }
 
     /// Gives every window a row in tables and charts, also that of records which never got a partition.
@@ -135,24 +139,10 @@ impl Availability {
         }
     }
 
-    /// The windows of each partition that has any, in the order of time.
-    pub(crate) fn windows_by_partition(&self) -> SortedMap<&str, Vec<&Window>> {
-        let mut by_partition = SortedMap::<&str, Vec<&Window>>::new();
-        for window in &self.windows {
-            by_partition.entry(&window.partition).or_default().push(window);
-        }
-        by_partition
-    }
-
-    /// At most `most` partitions, in their order: those with the longest outages together, and among equals those with the
-    /// most unavailable sends.
-    pub(crate) fn worst_partitions(&self, most: usize) -> Vec<&Share> {
-        let windows = self.windows_by_partition();
-        crate::figures::replicas::highest(&self.partitions, most, |share| {
-            let own = windows.get(share.name.as_str()).into_iter().flatten();
-            let outages_ms: u64 = own.map(|window| (window.length_s() * 1e3) as u64).sum();
-            (outages_ms, share.unavailable_sends())
-        })
+    /// The longest wait of a partition for any acknowledgement in a topic or in the cluster, in seconds. 0 if none is known.
+    pub(crate) fn longest_s(&self, scope: &Scope) -> f64 {
+        let own = self.longest_s.iter().filter(|(partition, _)| scope.has_partition(partition));
+        own.map(|(_, longest_s)| *longest_s).fold(0.0, f64::max)
     }
 }
 
@@ -176,7 +166,7 @@ fn without_overlaps(outages: &[Outage]) -> Vec<Window> {
         let end_s = kept.get(index).map_or(measured_end_s, |next| next.start_s.min(measured_end_s));
         if start_s < end_s {
             let partition = if outage.partition < 0 {
-                format!("{}, no partition", outage.topic)
+                format!("{}{NO_PARTITION}", outage.topic)
             } else {
                 format!("{}/{}", outage.topic, outage.partition)
             };

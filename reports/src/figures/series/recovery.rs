@@ -4,12 +4,16 @@
 use tribunal_contract::{SortedMap, SortedSet};
 
 use super::availability::Availability;
+use super::blame::{Election, Suspects};
+use crate::Scope;
 use crate::figures::data::Data;
+use crate::figures::operations::{is_internal, topic_of};
 use crate::figures::replicas::{IsrChange, LeaderStart};
-use crate::figures::totals::PartitionWrites;
+use crate::figures::statistics::Mean;
+use crate::figures::totals::Tenures;
 use crate::files::run::FaultRecord;
 
-/// An election within this time after a fault's beginning or end, in seconds, counts as its effect.
+/// An election within this time after a fault's end and a broker's session timeout, in seconds, can count as its effect.
 const BLAME_S: f64 = 5.0;
 
 /// The effects of faults.
@@ -21,11 +25,15 @@ pub struct Recovery {
     pub effects: Vec<Effect>,
 }
 
-/// The recovery of a partition after a fault. Times are seconds since the beginning of the fault.
+/// The recovery of a partition after a fault. Its lengths are seconds since `began_s`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecoveryRow {
     /// The index of the fault in [`Data::faults`].
     pub fault: usize,
+    /// When the fault began, or for a series of restarts the one that has caused this election.
+    pub began_s: f64,
+    /// Whether the partition has lost its leader. Otherwise it is new, or an operator has asked for the change.
+    pub is_failover: bool,
     /// The partition.
     pub partition: String,
     /// The broker that led before, if any.
@@ -69,6 +77,14 @@ impl Recovery {
         }
         Recovery { rows, effects }
     }
+
+    /// The mean time in seconds from a fault to the next leader, over the failovers of a topic or of all the user's topics.
+    /// `None` without any.
+    pub(crate) fn failover_s(&self, scope: &Scope) -> Option<f64> {
+        let is_counted = |row: &&RecoveryRow| scope.has_partition(&row.partition) && !is_internal(&row.partition);
+        let failovers = self.rows.iter().filter(|row| row.is_failover).filter(is_counted);
+        Mean::of(failovers.map(|row| row.leader_s)).map(|mean| mean.mean)
+    }
 }
 
 /// The end of a fault. A fault without length ends when it begins.
@@ -76,60 +92,44 @@ fn end_of(fault: &FaultRecord) -> f64 {
     fault.ended_s.unwrap_or(fault.began_s)
 }
 
-/// The kinds of faults that can take a leader away, and those that move leadership without harming a broker.
-const STOPS: [&str; 6] = ["crash", "partition", "pause", "restart_loop", "rolling_restart", "shutdown"];
-const MOVES: [&str; 2] = ["elect", "reassign"];
-
-/// The fault that an election is attributed to, among those that began before it and did not end long before it.
-///
-/// Those that stopped the old leader or moved leadership come first, and then the others that struck that leader. Among them,
-/// the one that lasted closest to the election decides, and then the earliest. Without any of them, it is the newest fault.
-fn blamed(faults: &[FaultRecord], start: &LeaderStart, old_leader: Option<&String>) -> Option<usize> {
-    let is_recent = |fault: &FaultRecord| {
-        fault.happened() && fault.began_s <= start.time_s && start.time_s <= end_of(fault) + BLAME_S
-    };
-    let recent = Vec::from_iter((0..faults.len()).filter(|&index| is_recent(&faults[index])));
-    let struck_leader = |fault: &FaultRecord| old_leader.is_some_and(|name| fault.nodes.contains(name));
-    let took_leadership = |fault: &FaultRecord| {
-        let kind = fault.kind.as_str();
-        MOVES.contains(&kind) || (STOPS.contains(&kind) && struck_leader(fault))
-    };
-    let since_end_s = |index: usize| (start.time_s - end_of(&faults[index])).max(0.0);
-    let closest = |is_suspect: &dyn Fn(&FaultRecord) -> bool| {
-        let suspects = recent.iter().copied().filter(|&index| is_suspect(&faults[index]));
-        suspects.min_by(|&a, &b| since_end_s(a).total_cmp(&since_end_s(b)))
-    };
-    let newest = recent.last().copied();
-    closest(&took_leadership).or_else(|| closest(&struck_leader)).or(newest)
+/// The strikes of a run's faults. A broker that has returned may be fenced only when its old session ends.
+fn suspects(data: &Data) -> Suspects<'_> {
+    let voters = data.brokers().filter(|node| node.controller).map(|node| node.name.as_str()).collect();
+    let session = data.conditions.timeouts.iter().find(|(_, name, _)| name == "broker.session.timeout.ms");
+    let session_s = session.map_or(0.0, |(_, _, millis)| *millis as f64 / 1e3);
+    Suspects::new(&data.faults, voters, session_s + BLAME_S)
 }
 
-/// A row for the first election that each fault has caused in each partition. Elections of the warm-up do not count.
+/// A row for the first election that each strike has caused in each partition. Elections of the warm-up do not count.
 fn rows(data: &Data) -> Vec<RecoveryRow> {
-    let brokers = SortedMap::from_iter(data.brokers().map(|node| (node.id, &node.name)));
-    let ends = Ends::of(data);
+    let brokers = SortedMap::from_iter(data.brokers().map(|node| (node.id, node.name.as_str())));
+    let (suspects, ends) = (suspects(data), Ends::of(data));
     let mut leaders = SortedMap::<&str, u32>::new();
     let mut counted = SortedSet::<(usize, &str)>::new();
     let mut rows = Vec::new();
     for start in &data.replicas.leader_starts {
         let before = leaders.insert(&start.partition, start.broker);
-        if start.time_s < 0.0 {
+        let election = Election {
+            time_s: start.time_s,
+            old_leader: before.and_then(|id| brokers.get(&id).copied()),
+            new_leader: brokers.get(&start.broker).copied().unwrap_or_default(),
+        };
+        let Some(cause) = suspects.cause(&election) else { continue };
+        if start.time_s < 0.0 || !counted.insert((cause, &start.partition)) {
             continue;
         }
-        let old_leader = before.and_then(|id| brokers.get(&id).copied());
-        let Some(fault) = blamed(&data.faults, start, old_leader) else { continue };
-        if !counted.insert((fault, &start.partition)) {
-            continue;
-        }
-        let began_s = data.faults[fault].began_s;
+        let strike = &suspects.strikes[cause];
         rows.push(RecoveryRow {
-            fault,
+            fault: strike.fault,
+            began_s: strike.began_s,
+            is_failover: before.is_some() && !strike.moves_leadership(),
             partition: start.partition.clone(),
             before,
             leader: start.broker,
             epoch: start.epoch,
-            leader_s: start.time_s - began_s,
-            acknowledged_s: ends.first_acknowledgement(start).map(|at| at - began_s),
-            full_isr_s: ends.full_isr(start).map(|at| at - began_s),
+            leader_s: start.time_s - strike.began_s,
+            acknowledged_s: ends.first_acknowledgement(start).map(|at| at - strike.began_s),
+            full_isr_s: ends.full_isr(start).map(|at| at - strike.began_s),
         });
     }
     rows
@@ -138,7 +138,7 @@ fn rows(data: &Data) -> Vec<RecoveryRow> {
 /// What ends the recoveries of partitions.
 struct Ends<'d> {
     /// By partition.
-    writes: SortedMap<&'d str, &'d PartitionWrites>,
+    tenures: SortedMap<&'d str, &'d Tenures>,
     /// By partition.
     isr: std::collections::BTreeMap<&'d str, Vec<&'d IsrChange>>,
     /// The replication factor of each topic.
@@ -149,21 +149,20 @@ impl<'d> Ends<'d> {
     fn of(data: &'d Data) -> Ends<'d> {
         let partitions = data.totals.labels.partitions.names().iter().zip(&data.totals.writes.partitions);
         Ends {
-            writes: partitions.map(|(name, writes)| (&name[..], writes)).collect(),
+            tenures: partitions.map(|(name, writes)| (&name[..], &writes.tenures)).collect(),
             isr: data.replicas.isr_by_partition(),
             replication: data.run.topics.iter().map(|topic| (topic.name.as_str(), topic.replication)).collect(),
         }
     }
 
-    /// The time of the first acknowledgement of a send to the partition since the start of this leader.
+    /// The time of the first acknowledgement of a send to the partition by this leader or a later one.
     fn first_acknowledgement(&self, start: &LeaderStart) -> Option<f64> {
-        self.writes.get(start.partition.as_str())?.first_acknowledgement_since(start.time_s)
+        self.tenures.get(start.partition.as_str())?.first_acknowledgement_since(start.time_s)
     }
 
     /// The first time since the start of this leader at which every replica was in sync.
     fn full_isr(&self, start: &LeaderStart) -> Option<f64> {
-        let topic = start.partition.rsplit_once('/').map_or("", |(topic, _)| topic);
-        let replication = *self.replication.get(topic)?;
+        let replication = *self.replication.get(topic_of(&start.partition))?;
         let changes = self.isr.get(start.partition.as_str())?;
         let at_start = changes.iter().take_while(|change| change.time_s <= start.time_s).last();
         if at_start.is_some_and(|change| change.size == replication) {
@@ -204,33 +203,4 @@ fn effect(data: &Data, availability: &Availability, shrinks_s: &[f64], fault: &F
         effect.unavailable_s += window.end_s - window.start_s.max(began_s);
     }
     effect
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_election_belongs_to_the_fault_that_took_the_old_leader_away() {
-        let of = |faults: &[(&str, &str, f64, f64)]| {
-            let record = |&(kind, node, began_s, ended_s): &(&str, &str, f64, f64)| FaultRecord {
-                fault: 0,
-                kind: kind.into(),
-                began_s,
-                ended_s: Some(ended_s),
-                nodes: vec![node.into()],
-                spared: Vec::new(),
-                text: String::new(),
-            };
-            let start = LeaderStart { time_s: 5.0, partition: "t/0".into(), broker: 2, epoch: 1 };
-            blamed(&Vec::from_iter(faults.iter().map(record)), &start, Some(&"b1".to_owned()))
-        };
-        let cut = ("partition", "b1", 3.0, 9.0);
-        assert_eq!(of(&[cut, ("shutdown", "b3", 4.0, 8.0)]), Some(0));
-        assert_eq!(of(&[cut, ("pause", "b1", 4.5, 4.6)]), Some(0));
-        assert_eq!(of(&[("slow_link", "b1", 0.0, 9.0), ("pause", "b1", 1.0, 1.1), cut]), Some(2));
-        assert_eq!(of(&[("crash", "b1", 1.0, 2.0), ("elect", "", 4.9, 4.9)]), Some(1));
-        assert_eq!(of(&[("disk", "b1", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(0));
-        assert_eq!(of(&[("pause", "b4", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(1));
-    }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::fs::File;
+use std::path::Path;
 
 use crate::figures::bins::{Binned, Bins};
 use crate::text::cell;
@@ -45,9 +46,12 @@ pub(super) struct Sheet {
 }
 
 impl Sheet {
-    pub(super) fn new(out: csv::Writer<File>, bins: Bins) -> Sheet {
+    /// Creates a file, and writes its header.
+    pub(super) fn create(path: &Path, header: &[&str], bins: Bins) -> csv::Result<Sheet> {
+        let mut out = csv::WriterBuilder::new().buffer_capacity(1 << 16).from_path(path)?;
+        out.write_record(header)?;
         let starts = (0..=bins.count).map(|bin| decimal(bins.start_s(bin))).collect();
-        Sheet { out, bins, starts, number: String::new() }
+        Ok(Sheet { out, bins, starts, number: String::new() })
     }
 
     /// Writes a row.

@@ -1,10 +1,10 @@
-//! The series as CSV files, with units in their headers.
+//! The series of partitions, faults and nodes as CSV files, with units in their headers.
 
 use std::path::Path;
 
 use super::sheet::Cell::{self, Decimal, Empty, StartOf, Text, Whole};
 use super::sheet::Sheet;
-use super::{Availability, Owned, Rebalance, Series};
+use super::{Owned, Rebalance, Series, sum_tables};
 use crate::ReportError;
 use crate::figures::bins::Binned;
 use crate::figures::data::Data;
@@ -16,18 +16,22 @@ struct Table {
     write_rows: fn(&Series, &Data, &mut Sheet) -> csv::Result<()>,
 }
 
-const TABLES: [Table; 17] = [
+const TABLES: [Table; 14] = [
     Table {
-        name: "latency.csv",
-        header: &["start_s", "sends", "p50_ms", "p95_ms", "p99_ms", "max_ms"],
-        write_rows: latency,
-    },
-    Table { name: "distribution.csv", header: &["operation", "latency_ms", "share"], write_rows: distribution },
-    Table { name: "rate.csv", header: &["start_s", "operation", "outcome", "records_per_s"], write_rows: rate },
-    Table {
-        name: "availability.csv",
-        header: &["start_s", "of", "name", "sends", "acknowledged", "available"],
-        write_rows: availability,
+        name: "partitions.csv",
+        header: &[
+            "partition",
+            "lost_records",
+            "sends",
+            "available",
+            "outages",
+            "outages_s",
+            "leader_changes",
+            "under_replicated_s",
+            "under_min_isr_s",
+            "offline_s",
+        ],
+        write_rows: partitions,
     },
     Table { name: "unavailable.csv", header: &["partition", "start_s", "end_s", "length_s"], write_rows: unavailable },
     Table {
@@ -59,6 +63,7 @@ const TABLES: [Table; 17] = [
             "sends_unknown",
             "slowest_send_ms",
             "unavailable_s",
+            "name",
         ],
         write_rows: faults,
     },
@@ -105,63 +110,40 @@ impl Series {
             let path = folder.join(table.name);
             self.write_table(table, data, &path).map_err(|error| ReportError::csv(&path, error))?;
         }
-        Ok(())
+        sum_tables::write(self, data, folder)
     }
 
     /// Writes the CSV files into a folder that may have a user's files of the same names.
     pub(crate) fn export(&self, data: &Data, folder: &Path) -> Result<(), ReportError> {
-        for table in &TABLES {
-            let path = folder.join(table.name);
-            crate::files::own_file::check(&path, &table.header[..2].join(",")).map_err(ReportError::io(&path))?;
+        for (name, header) in TABLES.iter().map(|table| (table.name, table.header)).chain(sum_tables::headers()) {
+            let path = folder.join(name);
+            crate::files::own_file::check(&path, &header[..2].join(",")).map_err(ReportError::io(&path))?;
         }
         self.write(data, folder)
     }
 
     fn write_table(&self, table: &Table, data: &Data, path: &Path) -> csv::Result<()> {
-        let mut out = csv::WriterBuilder::new().buffer_capacity(1 << 16).from_path(path)?;
-        out.write_record(table.header)?;
-        let mut sheet = Sheet::new(out, data.bins);
+        let mut sheet = Sheet::create(path, table.header, data.bins)?;
         (table.write_rows)(self, data, &mut sheet)?;
         sheet.finish()
     }
 }
 
-fn latency(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    for bin in &series.latency.by_bin {
-        let [p50, p95, p99, max] = bin.quantiles_ms.map(Decimal);
-        sheet.row(&[StartOf(bin.bin), Cell::count(bin.count), p50, p95, p99, max])?;
-    }
-    Ok(())
-}
-
-fn distribution(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    for (name, distribution) in [("send", &series.latency.send), ("delivery", &series.latency.delivery)] {
-        for &(latency_ms, share) in &distribution.empirical {
-            sheet.row(&[Text(name), Decimal(latency_ms), Decimal(share)])?;
-        }
-    }
-    Ok(())
-}
-
-fn rate(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    for rate in &series.rate.all {
-        for (bin, per_second) in rate.per_second.iter().enumerate() {
-            sheet.row(&[StartOf(bin), Text(&rate.kind), Text(rate.outcome.name()), Decimal(*per_second)])?;
-        }
-    }
-    Ok(())
-}
-
-fn availability(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    let Availability { partitions, clients, overall, .. } = &series.availability;
-    for (of, shares) in [("partition", &partitions[..]), ("client", clients), ("all", std::slice::from_ref(overall))] {
-        for share in shares {
-            for (bin, counts) in share.counts.iter() {
-                let [sends, acknowledged, available] =
-                    [counts.sends, counts.acknowledged, counts.prompt].map(Cell::count);
-                sheet.row(&[StartOf(bin), Text(of), Text(&share.name), sends, acknowledged, available])?;
-            }
-        }
+fn partitions(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
+    for harm in &series.harms {
+        let [under_replicated, under_minimum, offline] = harm.unhealthy_s.map(Decimal);
+        sheet.row(&[
+            Text(&harm.partition),
+            harm.lost.map_or(Empty, Cell::count),
+            Cell::count(harm.sends.sends),
+            Cell::count(harm.sends.prompt),
+            Cell::count(harm.outages_s.len()),
+            Decimal(harm.outages_in_all_s()),
+            Cell::count(harm.leader_changes),
+            under_replicated,
+            under_minimum,
+            offline,
+        ])?;
     }
     Ok(())
 }
@@ -182,7 +164,7 @@ fn recovery(series: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> 
     for row in &series.recovery.rows {
         let fault = &data.faults[row.fault];
         sheet.row(&[
-            Decimal(fault.began_s),
+            Decimal(row.began_s),
             Text(&fault.kind),
             Text(&row.partition),
             row.before.map_or(Empty, Cell::count),
@@ -197,7 +179,7 @@ fn recovery(series: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> 
 }
 
 fn faults(series: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    let has_sends = series.availability.overall.total().is_some();
+    let has_sends = series.whole.sends.total().is_some();
     for (fault, effect) in data.faults.iter().zip(&series.recovery.effects) {
         sheet.row(&[
             Cell::count(fault.fault),
@@ -211,6 +193,7 @@ fn faults(series: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> {
             Cell::count(effect.unknown),
             if effect.slowest_ms > 0.0 { Decimal(effect.slowest_ms) } else { Empty },
             if has_sends { Decimal(effect.unavailable_s) } else { Empty },
+            Text(&fault.title()),
         ])?;
     }
     Ok(())

@@ -58,6 +58,11 @@ impl Latencies {
         });
     }
 
+    /// Milliseconds, each with the number of its operations. A value may occur several times.
+    pub(crate) fn values_ms(&self) -> impl Iterator<Item = (f64, u64)> {
+        self.counts.iter().map(|&(micros, count)| (micros as f64 / 1e3, count))
+    }
+
     /// The number of operations.
     pub(crate) fn count(&self) -> u64 {
         self.counts.iter().map(|(_, count)| count).sum()
@@ -116,7 +121,7 @@ mod tests {
 
     #[test]
     fn rounded_latencies_keep_three_digits_and_their_peak() {
-        let frame = Frame { bins: Bins::of(1.0), length_s: 1.0, clients: 1, is_rounded: true };
+        let frame = Frame { bins: Bins::of(1.0), length_s: 1.0, clients: 1, is_rounded: true, available_within_s: 0.5 };
         let mut latencies = Latencies::default();
         for micros in (1..=54_321).rev() {
             latencies.add(f64::from(micros) / 1e3, &frame);

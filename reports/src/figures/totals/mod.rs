@@ -8,25 +8,27 @@
 //! | a distribution of latencies | `latencies.rs` |
 //! | sends by partition, by client and topic, and between faults | `writes.rs` |
 //! | positions and deliveries of consumers | `reads.rs` |
+//! | the lag of consumers, with its peak in each bin | `lags.rs` |
+//! | the first acknowledgement of each leader | `tenures.rs` |
 //! | the single operations that a page draws | `samples.rs` |
 
+mod lags;
 mod latencies;
 mod reads;
 mod samples;
+mod tenures;
 mod writes;
 
-use std::collections::BTreeMap;
-pub(crate) use writes::PartitionWrites;
-
 use serde::{Deserialize, Serialize};
+use tribunal_contract::IndexedMap;
 
 use crate::figures::bins::{Binned, Bins, Widening};
 use crate::figures::operations::{Kind, Labels, Operation, Outcome};
 use crate::files::groups::{GroupEvent, GroupRecord};
 
 pub(crate) use self::latencies::Latencies;
-pub(crate) use self::reads::{Position, Reader};
-pub use self::samples::RawPoint;
+pub(crate) use self::reads::{Place, Position, Reader};
+pub(crate) use self::tenures::Tenures;
 pub use self::writes::{SendCounts, UNAVAILABLE_AFTER_S};
 
 /// How the operations of a run are added up.
@@ -39,28 +41,49 @@ pub(crate) struct Frame {
     pub(crate) clients: usize,
     /// Whether latencies are rounded to three digits, so that their number is bounded.
     pub(crate) is_rounded: bool,
+    /// A send that takes longer than this many seconds is unavailable.
+    #[serde(default = "usual_available_within_s")]
+    pub(crate) available_within_s: f64,
+}
+
+fn usual_available_within_s() -> f64 {
+    UNAVAILABLE_AFTER_S
 }
 
 /// The sums of a workload's operations.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Totals {
-    frame: Frame,
+    pub(crate) frame: Frame,
     pub(crate) labels: Labels,
     pub(crate) writes: writes::Writes,
     pub(crate) reads: reads::Reads,
-    pub(crate) points: samples::Points,
     pub(crate) longest: samples::Longest,
-    /// The records of each kind and outcome that has occurred.
+    /// The records of each topic, group, kind and outcome that has occurred.
     pub(crate) records: Vec<Records>,
-    /// The number of failed and unknown operations, by the number of their error.
-    pub(crate) errors: BTreeMap<u32, u64>,
+    /// The index of each item of `records`.
+    #[serde(skip)]
+    record_indexes: IndexedMap<RecordClass, usize>,
 }
 
-/// The records of the operations with one kind and outcome.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Records {
+/// What the operations that are counted together have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct RecordClass {
     pub(crate) kind: Kind,
     pub(crate) outcome: Outcome,
+    /// The number of the topic.
+    pub(crate) topic: Option<u32>,
+    /// For polls, the number of the consumer's group, if it has one.
+    pub(crate) group: Option<u32>,
+}
+
+/// The records of the operations of one class.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Records {
+    #[serde(flatten)]
+    pub(crate) class: RecordClass,
+    /// The number of operations that have ended with each error, with the number of that error.
+    #[serde(default)]
+    pub(crate) errors: Vec<(u32, u64)>,
     /// An operation counts in the bin of its end, or of its start if it has none.
     pub(crate) counts: Binned<u64>,
 }
@@ -72,10 +95,9 @@ impl Totals {
             labels: Labels::default(),
             writes: Default::default(),
             reads: Default::default(),
-            points: Default::default(),
             longest: Default::default(),
             records: Vec::new(),
-            errors: BTreeMap::new(),
+            record_indexes: IndexedMap::new(),
         }
     }
 
@@ -109,12 +131,11 @@ impl Totals {
         let frame = &self.frame;
         match op.kind {
             Kind::Assign => return self.reads.add_assignment(op, frame),
-            Kind::Poll => self.reads.add_poll(op, frame, &mut self.points),
+            Kind::Poll => self.reads.add_poll(op, frame),
             Kind::Send | Kind::SlowCommit | Kind::Unsent => {
                 self.writes.add(op, frame);
-                self.points.add(RawPoint::of_write(op), frame);
                 if op.kind == Kind::Send && op.outcome == Outcome::Ok {
-                    self.reads.add_acknowledged(op, frame, &mut self.points);
+                    self.reads.add_acknowledged(op, frame);
                 }
             }
         }
@@ -124,15 +145,19 @@ impl Totals {
 
     /// Counts the records of an operation, and its error.
     fn count(&mut self, op: &Operation) {
-        let known = self.records.iter().position(|one| one.kind == op.kind && one.outcome == op.outcome);
-        let index = known.unwrap_or_else(|| {
-            self.records.push(Records { kind: op.kind, outcome: op.outcome, counts: Binned::default() });
-            self.records.len() - 1
-        });
+        let group = if op.kind == Kind::Poll { self.reads.reader_of(op.client).group() } else { None };
+        let class = RecordClass { kind: op.kind, outcome: op.outcome, topic: Some(op.topic), group };
+        let index = *self.record_indexes.entry(class).or_insert(self.records.len());
+        if index == self.records.len() {
+            self.records.push(Records { class, errors: Vec::new(), counts: Binned::default() });
+        }
+        let records = &mut self.records[index];
         let time_s = if op.is_answered { op.ended_s } else { op.invoked_s };
-        *self.records[index].counts.entry(self.frame.bins.of_time(time_s)) += u64::from(op.records);
-        if let Some(error) = op.error {
-            *self.errors.entry(error).or_default() += 1;
+        *records.counts.entry(self.frame.bins.of_time(time_s)) += u64::from(op.records);
+        let Some(error) = op.error else { return };
+        match records.errors.iter_mut().find(|(known, _)| *known == error) {
+            Some((_, count)) => *count += 1,
+            None => records.errors.push((error, 1)),
         }
     }
 

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
-use super::samples::{Points, RawPoint};
+use super::lags::{Lags, Reading};
 use super::{Frame, Latencies, grown};
 use crate::figures::bins::{Binned, Widening};
-use crate::figures::operations::{Operation, Outcome};
+use crate::figures::operations::Operation;
 
 /// What receives each record once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -22,11 +22,23 @@ pub(crate) enum Reader {
     Alone(u32),
 }
 
+impl Reader {
+    /// The number of its group. `None` for a consumer without one.
+    pub(crate) fn group(self) -> Option<u32> {
+        match self {
+            Reader::Group(group) => Some(group),
+            Reader::Alone(_) => None,
+        }
+    }
+}
+
 /// What the consumers have read.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Reads {
     pub(crate) places: Vec<Place>,
     pub(crate) deliveries: Vec<Deliveries>,
+    #[serde(default)]
+    pub(crate) lags: Lags,
     /// The index of each place, by its reader and the number of its partition.
     #[serde(skip)]
     place_indexes: IndexedMap<(Reader, u32), usize>,
@@ -75,8 +87,8 @@ pub(crate) struct Position(pub(crate) u32, pub(crate) i64);
 /// The deliveries of one topic's records to one reader, by the bin in which they were due.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Deliveries {
-    reader: Reader,
-    topic: u32,
+    pub(crate) reader: Reader,
+    pub(crate) topic: u32,
     pub(crate) latencies: Binned<Latencies>,
 }
 
@@ -113,8 +125,7 @@ impl Reads {
     pub(super) fn add_assignment(&mut self, op: &Operation, frame: &Frame) {
         let Some(partition) = op.partition else { return };
         let reader = self.reader_of(op.client);
-        let place = self.place(reader, partition);
-        place.move_to(op, op.offset, frame);
+        let place = self.advance(op, partition, op.offset, frame);
         place.first_unread = match reader {
             Reader::Group(_) => place.first_unread.max(op.offset),
             // A consumer without a group starts afresh with its process.
@@ -123,12 +134,11 @@ impl Reads {
     }
 
     /// Takes a poll. Its new records are delivered now if their due times are known, or else with their acknowledgements.
-    pub(super) fn add_poll(&mut self, op: &Operation, frame: &Frame, points: &mut Points) {
+    pub(super) fn add_poll(&mut self, op: &Operation, frame: &Frame) {
         let Some(partition) = op.partition else { return };
         let reader = self.reader_of(op.client);
         let end_offset = op.offset.max(0) + i64::from(op.records);
-        let place = self.place(reader, partition);
-        place.move_to(op, end_offset, frame);
+        let place = self.advance(op, partition, end_offset, frame);
         let new_offsets = place.first_unread.max(op.offset)..end_offset;
         place.first_unread = place.first_unread.max(end_offset);
 
@@ -136,22 +146,24 @@ impl Reads {
         for offset in new_offsets {
             let due_s = self.due_s.get(partition as usize).and_then(|by_offset| by_offset.get(offset as usize));
             match due_s.copied().filter(|due_s| !due_s.is_nan()) {
-                Some(due_s) => self.deliver(due_s, poll, frame, points),
+                Some(due_s) => self.deliver(due_s, poll, frame),
                 None => self.early_polls.entry((partition, offset)).or_default().push(poll),
             }
         }
     }
 
     /// Takes an acknowledged send, and delivers its record to the readers that have polled it already.
-    pub(super) fn add_acknowledged(&mut self, send: &Operation, frame: &Frame, points: &mut Points) {
-        let (Some(partition), Ok(offset)) = (send.partition, usize::try_from(send.offset)) else { return };
+    pub(super) fn add_acknowledged(&mut self, send: &Operation, frame: &Frame) {
+        let Some(partition) = send.partition else { return };
+        self.lags.add_record(frame.bins.of_time(send.ended_s), partition, send.offset);
+        let Ok(offset) = usize::try_from(send.offset) else { return };
         let by_offset = grown(&mut self.due_s, partition);
         if by_offset.len() <= offset {
             by_offset.resize(offset + 1, f64::NAN);
         }
         by_offset[offset] = send.invoked_s;
         for poll in self.early_polls.remove(&(partition, send.offset)).unwrap_or_default() {
-            self.deliver(send.invoked_s, poll, frame, points);
+            self.deliver(send.invoked_s, poll, frame);
         }
     }
 
@@ -164,19 +176,37 @@ impl Reads {
     }
 
     /// The group of a client, or the client itself if it has none.
-    fn reader_of(&self, client: u32) -> Reader {
+    pub(super) fn reader_of(&self, client: u32) -> Reader {
         let group = self.groups.get(client as usize).copied().flatten();
         group.map_or(Reader::Alone(client), Reader::Group)
     }
 
+    /// Moves the reader of an operation to the position `next` in a partition. Returns its place there.
+    fn advance(&mut self, op: &Operation, partition: u32, next: i64, frame: &Frame) -> &mut Place {
+        let reader = self.reader_of(op.client);
+        let index = self.place_index(reader, partition);
+        self.lags.advance(
+            frame.bins.of_time(op.ended_s),
+            Reading { place: index, reader, topic: op.topic, partition },
+            next,
+        );
+        self.places[index].move_to(op, next, frame);
+        &mut self.places[index]
+    }
+
     /// The place of a reader in a partition, which is added if it is new.
     fn place(&mut self, reader: Reader, partition: u32) -> &mut Place {
+        let index = self.place_index(reader, partition);
+        &mut self.places[index]
+    }
+
+    fn place_index(&mut self, reader: Reader, partition: u32) -> usize {
         let index = *self.place_indexes.entry((reader, partition)).or_insert(self.places.len());
         if index == self.places.len() {
             let (positions, commits) = Default::default();
             self.places.push(Place { reader, partition, positions, commits, owners: Vec::new(), first_unread: 0 });
         }
-        &mut self.places[index]
+        index
     }
 
     /// What the deliveries of a reader's poll have in common.
@@ -193,11 +223,10 @@ impl Reads {
     }
 
     /// Counts the delivery of a record that was due at `due_s`.
-    fn deliver(&mut self, due_s: f64, poll: FirstPoll, frame: &Frame, points: &mut Points) {
+    fn deliver(&mut self, due_s: f64, poll: FirstPoll, frame: &Frame) {
         let time_s = due_s.max(poll.reader_start_s);
         let latency_ms = (poll.time_s - time_s).max(0.0) * 1e3;
         self.deliveries[poll.deliveries].latencies.entry(frame.bins.of_time(time_s)).add(latency_ms, frame);
-        points.add(RawPoint { time_s, latency_ms, kind: None, outcome: Outcome::Ok }, frame);
     }
 
     pub(super) fn widen(&mut self, widening: Widening) {
@@ -205,6 +234,7 @@ impl Reads {
             place.positions.widen(widening, Position::clone_from);
             place.commits.widen(widening, i64::clone_from);
         }
+        self.lags.widen(widening);
         for deliveries in &mut self.deliveries {
             deliveries.latencies.widen(widening, Latencies::merge);
         }

@@ -7,33 +7,10 @@ use super::{Frame, grown};
 use crate::figures::bins::{Binned, Bins};
 use crate::figures::operations::{Kind, Operation, Outcome};
 
-/// The number of slices of time into which [`Points`] divides a run.
-const POINT_SLICES: f64 = 800.0;
-/// The number of points that are kept for each kind, outcome and slice.
-const POINTS_OF_A_SLICE: usize = 6;
 /// The approximate largest number of operations that [`Longest`] keeps.
 const MOST_OPERATIONS: usize = 9_000;
 /// The number of operations that are kept for each client, kind, outcome and slice, once there are too many.
 const OPERATIONS_OF_A_SLICE: usize = 3;
-
-/// A write or a delivery as a point.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RawPoint {
-    /// The time at which it began, in simulated seconds.
-    pub time_s: f64,
-    /// Its latency in milliseconds. It counts to the end of the run if it was never answered.
-    pub latency_ms: f64,
-    /// The kind of the write. `None` for a delivery.
-    pub kind: Option<Kind>,
-    /// Its outcome.
-    pub outcome: Outcome,
-}
-
-impl RawPoint {
-    pub(super) fn of_write(op: &Operation) -> RawPoint {
-        RawPoint { time_s: op.invoked_s, latency_ms: op.took_s() * 1e3, kind: Some(op.kind), outcome: op.outcome }
-    }
-}
 
 /// The kept items of one kind and outcome, by slice of time.
 #[derive(Debug, Serialize, Deserialize)]
@@ -56,31 +33,6 @@ fn kept_in<T>(layers: &mut Vec<Layer<T>>, kind: Option<Kind>, outcome: Outcome, 
 /// The slice of a time, if the run has `count` slices.
 fn slice_of(time_s: f64, count: f64, frame: &Frame) -> usize {
     Bins::endless(frame.length_s.max(1e-3) / count).of_time(time_s)
-}
-
-/// The points of the chart of latencies: each kind, outcome and slice of time keeps its lowest, its highest and a few others.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Points(Vec<Layer<RawPoint>>);
-
-impl Points {
-    pub(super) fn add(&mut self, point: RawPoint, frame: &Frame) {
-        let kept = kept_in(&mut self.0, point.kind, point.outcome, slice_of(point.time_s, POINT_SLICES, frame));
-        if kept.len() < POINTS_OF_A_SLICE {
-            let index = kept.partition_point(|other| other.latency_ms <= point.latency_ms);
-            kept.insert(index, point);
-        } else if point.latency_ms < kept[0].latency_ms {
-            kept[0] = point;
-        } else if point.latency_ms > kept[POINTS_OF_A_SLICE - 1].latency_ms {
-            kept[POINTS_OF_A_SLICE - 1] = point;
-        }
-    }
-
-    /// The kept points, in the order of time.
-    pub(crate) fn kept(&self) -> Vec<RawPoint> {
-        let mut all = Vec::from_iter(self.0.iter().flat_map(|layer| layer.slices.values().flatten().copied()));
-        all.stable_sort_by(|a, b| a.time_s.total_cmp(&b.time_s).then(a.latency_ms.total_cmp(&b.latency_ms)));
-        all
-    }
 }
 
 /// The operations of the timeline: all of them, or else the longest of each client, kind, outcome and slice of time.
@@ -118,6 +70,11 @@ impl Longest {
             kept.insert(rank, *op);
             kept.truncate(OPERATIONS_OF_A_SLICE);
         }
+    }
+
+    /// The number of operations that were added.
+    pub(crate) fn count(&self) -> usize {
+        self.count
     }
 
     /// The kept operations, by their beginnings.

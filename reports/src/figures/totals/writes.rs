@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
-use super::{Frame, Latencies, grown};
+use super::{Frame, Latencies, Tenures, grown};
 use crate::figures::bins::{Binned, Widening};
 use crate::figures::operations::{Kind, Operation, Outcome};
 
-/// A partition is unavailable if it acknowledges nothing for this long, in seconds, while a record waits for it.
+/// A partition is unavailable if it acknowledges nothing for this long, in seconds, while a record waits for it. So is a
+/// send that takes longer, unless its scenario gives another time.
 pub const UNAVAILABLE_AFTER_S: f64 = 0.5;
 
 /// The sums of all writes. Each counts in the bin in which it was due.
@@ -30,22 +31,14 @@ pub(crate) struct Writes {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PartitionWrites {
     pub(crate) counts: Binned<SendCounts>,
-    /// One for each start of a leader, in the order of time.
-    tenures: Vec<Tenure>,
-}
-
-/// The time from the start of a partition's leader to that of the next one.
-#[derive(Debug, Serialize, Deserialize)]
-struct Tenure {
-    start_s: f64,
-    first_acknowledgement_s: Option<f64>,
+    pub(crate) tenures: Tenures,
 }
 
 /// The writes of one client to one topic.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Stream {
     pub(crate) client: u32,
-    topic: u32,
+    pub(crate) topic: u32,
     pub(crate) counts: Binned<SendCounts>,
     pub(crate) latencies: Binned<Latencies>,
 }
@@ -58,7 +51,7 @@ pub struct SendCounts {
     pub sends: u64,
     /// The number of those that were acknowledged, at any later time.
     pub acknowledged: u64,
-    /// The number of those that were acknowledged within [`UNAVAILABLE_AFTER_S`].
+    /// The number of those that were acknowledged in time to count as available.
     pub prompt: u64,
 }
 
@@ -108,40 +101,39 @@ impl Writes {
         }
     }
 
-    /// Notes that a partition may have a new leader. That must come before the sends that end later.
-    pub(crate) fn note_leader_start(&mut self, partition: u32, time_s: f64) {
-        grown(&mut self.partitions, partition).tenures.push(Tenure { start_s: time_s, first_acknowledgement_s: None });
+    /// The leaders of the partition with this number. Their states must come before the sends that end later.
+    pub(crate) fn tenures(&mut self, partition: u32) -> &mut Tenures {
+        &mut grown(&mut self.partitions, partition).tenures
     }
 
     /// Takes a send, or a wait that counts like one.
     pub(super) fn add(&mut self, op: &Operation, frame: &Frame) {
         let took_s = op.took_s();
-        let is_slow = took_s > UNAVAILABLE_AFTER_S;
-        // At the end of a run that was cut short, a send may still be acknowledged promptly.
-        let is_decided = op.is_answered || is_slow;
+        let bin = frame.bins.of_time(op.invoked_s);
+        let is_acknowledged = op.kind == Kind::Send && op.outcome == Outcome::Ok;
         // A quick refusal has no latency, because it must not improve a percentile.
-        let latency_ms = (op.outcome == Outcome::Ok || is_slow).then_some(took_s * 1e3);
+        let latency_ms = (is_acknowledged || took_s > UNAVAILABLE_AFTER_S).then_some(took_s * 1e3);
         if op.kind == Kind::Send {
             self.add_to_period(op, latency_ms);
         }
-        if !is_decided {
-            return;
-        }
-        let is_acknowledged = op.kind == Kind::Send && op.outcome == Outcome::Ok;
-        let is_prompt = is_acknowledged && !is_slow;
-        let counts = SendCounts { sends: 1, acknowledged: is_acknowledged.into(), prompt: is_prompt.into() };
-        let bin = frame.bins.of_time(op.invoked_s);
-
         let stream = self.stream_of(op);
-        stream.counts.entry(bin).add(&counts);
         if let Some(latency_ms) = latency_ms {
             stream.latencies.entry(bin).add(latency_ms, frame);
         }
+        let is_late = took_s > frame.available_within_s;
+        // A send without an outcome may still be acknowledged in time. Any other wait counts only if it is too long.
+        let is_decided = is_late || (op.kind == Kind::Send && op.is_answered);
+        if !is_decided {
+            return;
+        }
+        let is_available = is_acknowledged && !is_late;
+        let counts = SendCounts { sends: 1, acknowledged: is_acknowledged.into(), prompt: is_available.into() };
+        stream.counts.entry(bin).add(&counts);
         if let Some(number) = op.partition {
             let partition = grown(&mut self.partitions, number);
             partition.counts.entry(bin).add(&counts);
             if is_acknowledged {
-                partition.note_acknowledgement(op.ended_s);
+                partition.tenures.note_acknowledgement(op.ended_s, op.offset);
             }
         }
     }
@@ -205,21 +197,5 @@ impl Writes {
             stream.counts.widen(widening, SendCounts::add);
             stream.latencies.widen(widening, Latencies::merge);
         }
-    }
-}
-
-impl PartitionWrites {
-    /// Keeps the time of an acknowledgement if it is the first since a leader has started.
-    fn note_acknowledgement(&mut self, time_s: f64) {
-        let begun = self.tenures.partition_point(|tenure| tenure.start_s <= time_s);
-        let Some(tenure) = self.tenures[..begun].last_mut() else { return };
-        let first_s = tenure.first_acknowledgement_s.get_or_insert(time_s);
-        *first_s = first_s.min(time_s);
-    }
-
-    /// The time of the first acknowledgement since a leader started at `start_s`.
-    pub(crate) fn first_acknowledgement_since(&self, start_s: f64) -> Option<f64> {
-        let mut times_s = self.tenures.iter().filter_map(|tenure| tenure.first_acknowledgement_s);
-        times_s.find(|time_s| *time_s >= start_s)
     }
 }

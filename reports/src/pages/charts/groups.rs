@@ -1,81 +1,122 @@
-//! The charts of consumer groups.
+//! The charts of consumers and their groups.
 
 use tribunal_contract::{SortedMap, SortedSet};
 
-use super::panel::{Cell, Draw, Layer, Panel};
-use super::panels::{GREY, MOST_LINES, SERIES_COLOURS, add_lag, lines, ribbons};
+use super::panel::{Cell, Layer, Panel};
+use super::panels::View;
+use super::parts::{GREY, MOST_LINES, MOST_ROWS, by_bin, counts, level, nth_colour, nth_line, ribbons};
 use crate::figures::data::Data;
-use crate::figures::operations::Numbered;
-use crate::figures::series::GroupSeries;
+use crate::figures::selection::Worst;
+use crate::figures::series::{Owned, ReaderLag, Rebalance};
+use crate::words::count;
+use crate::{Scope, thousands};
 
-/// The number of partitions with a row. The CSV files have all of them.
-const MOST_ROWS: usize = 24;
+/// The number of groups with a row for their rebalances.
+const MOST_REBALANCE_ROWS: usize = 4;
 
-/// The owner of each partition over time, and above them the rebalances of each group.
-pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
-    let members: SortedSet<&str> = groups.owners.iter().map(|owned| owned.member.as_str()).collect();
-    let colour_of = |member: &str| {
-        let place = members.iter().position(|known| *known == member).unwrap_or(0);
-        // Grey is for rebalances.
-        SERIES_COLOURS[place % (SERIES_COLOURS.len() - 1)]
-    };
-    let several = groups.rebalances.iter().any(|rebalance| rebalance.group != groups.rebalances[0].group);
-    let mut rows = Numbered::default();
-    let mut row_of = |name: String| rows.number(&name) as usize;
-    let mut cells = Vec::new();
-    for rebalance in &groups.rebalances {
-        let length_s = rebalance.ended_s - rebalance.began_s;
-        cells.push(Cell {
-            row: row_of(format!("{} rebalances", rebalance.group)),
-            from: rebalance.began_s.max(0.0),
-            to: rebalance.ended_s.max(rebalance.began_s + data.bins.width_s / 10.0),
-            colour: GREY,
-            strength: 1.0,
-            text: format!(
-                "{length_s:.2} s to generation {}, {}",
-                rebalance.generation,
-                crate::words::count(rebalance.members.into(), "member")
-            ),
-            written: false,
-        });
-    }
-    for owned in &groups.owners {
-        let name = if several { format!("{} {}", owned.group, owned.partition) } else { owned.partition.clone() };
-        let row = row_of(name);
-        if row >= MOST_ROWS {
-            break;
-        }
-        cells.push(Cell {
-            row,
-            from: owned.from_s.max(0.0),
-            to: owned.to_s,
-            colour: colour_of(&owned.member),
-            strength: 0.4,
-            text: format!("{} since generation {}", owned.member, owned.generation),
-            written: false,
-        });
-    }
-    let rows = Vec::from_iter(rows.names().iter().take(MOST_ROWS).cloned());
-    cells.retain(|cell| cell.row < MOST_ROWS);
-    let mut legend: Vec<(u8, String)> =
-        members.iter().take(MOST_LINES).map(|member| (colour_of(member), (*member).to_owned())).collect();
-    if !legend.is_empty() {
-        legend.push((GREY, "rebalance".to_owned()));
-    }
-    Panel { legend, ..ribbons("owners", "Consumer groups: the owner of each partition", data, rows, cells) }
+pub(super) fn panels(view: View<'_>) -> Vec<Panel> {
+    vec![lag(view), uncommitted(view), owners(view)]
 }
 
-/// The records that each group has not committed yet.
-pub(super) fn lag(data: &Data, groups: &GroupSeries) -> Panel {
-    let mut sums_by_group = SortedMap::<&str, Vec<Option<i64>>>::new();
-    for lag in &groups.lag {
-        add_lag(sums_by_group.entry(&lag.group).or_default(), &lag.records, data);
+/// The lag of each group and of each consumer without one. The chart of a group has its lag in each of its topics.
+fn lag(View { data, series, sums }: View<'_>) -> Panel {
+    // A group with one topic has the same lag there as in all.
+    let has_one_topic = sums.scope.is_group() && sums.lags.len() == 2;
+    let lags = sums.lags.iter().filter(|lag| !has_one_topic || lag.topic.is_some());
+    let worst = Worst::of(lags, MOST_LINES, |lag| lag.peak());
+    let line = |(nth, lag): (usize, &&ReaderLag)| {
+        let whose = if sums.scope.is_group() { lag.topic.as_deref().unwrap_or("all topics") } else { &lag.reader };
+        let records = lag.records.iter().enumerate().filter_map(|(bin, records)| Some((bin, (*records)? as f64)));
+        nth_line(nth, format!("{whose} (at most {})", thousands(lag.peak())), by_bin(records, data))
+    };
+    let mut layers = Vec::from_iter(worst.shown.iter().enumerate().map(line));
+    // With acks=0 the lines are samples, which may miss the peak that the run has measured.
+    let drawn_peak = worst.shown.first().map(|lag| lag.peak());
+    let measured_peak = series.key_figures.as_ref().and_then(|figures| figures.of(&sums.scope)?.peak_lag);
+    if let (Some(drawn), Some(measured)) = (drawn_peak, measured_peak)
+        && drawn < measured
+    {
+        layers.push(level(data, format!("peak lag: {}", thousands(measured)), GREY, measured as f64));
     }
-    let layers = sums_by_group.into_iter().zip(SERIES_COLOURS).map(|((group, sums), colour)| {
-        let records = sums.into_iter().map(|sum| sum.map_or(f64::NAN, |records| records as f64));
-        let points = records.enumerate().map(|(bin, records)| (data.bins.start_s(bin + 1), records)).collect();
-        Layer { name: group.to_owned(), colour, draw: Draw::Line, points }
-    });
-    let layers = layers.collect();
-    lines("group-lag", "Consumer groups: records that are not committed", "records", data, layers)
+    let title = format!("Consumer lag: the highest in each {} s", data.bins.width_s);
+    counts("lag", &title, "records", data, layers).noting(worst.note(if sums.scope.is_group() {
+        "lines"
+    } else {
+        "readers"
+    }))
+}
+
+/// The records that each group has not committed yet, at the end of each bin.
+fn uncommitted(View { data, series, sums }: View<'_>) -> Panel {
+    let mut sums_by_group = SortedMap::<&str, SortedMap<usize, i64>>::new();
+    for lag in series.groups.lag.iter().filter(|lag| sums.scope.has_reading(Some(&lag.group), &lag.partition)) {
+        let by_bin = sums_by_group.entry(&lag.group).or_default();
+        for (bin, records) in lag.records.carried(data.bins).enumerate() {
+            if let Some(Some(records)) = records {
+                *by_bin.entry(bin).or_default() += records;
+            }
+        }
+    }
+    let worst = Worst::of(sums_by_group, MOST_LINES, |(_, by_bin)| by_bin.values().max().copied());
+    let line = |(nth, (group, by_bin)): (usize, &(&str, SortedMap<usize, i64>))| -> Layer {
+        let points = by_bin.iter().map(|(bin, records)| (data.bins.start_s(bin + 1), *records as f64));
+        nth_line(nth, (*group).to_owned(), points.collect())
+    };
+    let layers = worst.shown.iter().enumerate().map(line).collect();
+    counts("group-lag", "Consumer groups: records that are not committed", "records", data, layers)
+        .noting(worst.note("groups"))
+}
+
+/// The owners of the partitions that have changed hands most often, and above them the rebalances of their groups.
+fn owners(View { data, series, sums }: View<'_>) -> Panel {
+    let is_same_row = |a: &Owned, b: &Owned| a.group == b.group && a.partition == b.partition;
+    let all_rows = series.groups.owners.chunk_by(is_same_row);
+    let in_scope = all_rows.filter(|row| sums.scope.has_reading(Some(&row[0].group), &row[0].partition));
+    let worst = Worst::of(in_scope, MOST_ROWS - MOST_REBALANCE_ROWS, |row| row.len());
+    let groups = SortedSet::from_iter(worst.shown.iter().map(|row| row[0].group.as_str()));
+    let members = SortedSet::from_iter(worst.shown.iter().copied().flatten().map(|owned| owned.member.as_str()));
+
+    let mut rows = Vec::new();
+    let mut cells = Vec::new();
+    for group in groups.iter().take(MOST_REBALANCE_ROWS) {
+        let rebalances = series.groups.rebalances.iter().filter(|rebalance| rebalance.group == *group);
+        cells.extend(rebalances.map(|rebalance| rebalance_cell(rows.len(), rebalance, data)));
+        rows.push(format!("{group} rebalances"));
+    }
+    for ownerships in &worst.shown {
+        cells.extend(ownerships.iter().map(|owned| owner_cell(rows.len(), owned, colour_of(&owned.member, &members))));
+        let Owned { group, partition, .. } = &ownerships[0];
+        rows.push(if groups.len() > 1 { format!("{group} {partition}") } else { partition.clone() });
+    }
+    let mut legend = Vec::from_iter(members.iter().map(|member| (colour_of(member, &members), (*member).to_owned())));
+    legend.push((GREY, "rebalance".to_owned()));
+    let mut notes = vec![worst.note("partitions")];
+    if groups.len() > MOST_REBALANCE_ROWS {
+        notes.push(format!("the rebalances of {MOST_REBALANCE_ROWS} of {}", count(groups.len() as u64, "group")));
+    }
+    notes.retain(|note| !note.is_empty());
+    let title = match sums.scope {
+        Scope::Group(_) => "The owner of each partition",
+        Scope::Cluster | Scope::Topic(_) => "Consumer groups: the owner of each partition",
+    };
+    Panel { legend, ..ribbons("owners", title, data, rows, cells) }.noting(notes.join(" · "))
+}
+
+/// The colour of one of the `members`. None is grey, which is for rebalances.
+fn colour_of(member: &str, members: &SortedSet<&str>) -> u8 {
+    let place = members.iter().position(|known| *known == member).unwrap_or(0);
+    (0..).map(nth_colour).filter(|colour| *colour != GREY).nth(place).unwrap_or(GREY)
+}
+
+fn rebalance_cell(row: usize, rebalance: &Rebalance, data: &Data) -> Cell {
+    let Rebalance { generation, members, began_s, ended_s, .. } = *rebalance;
+    let text = format!("{:.2} s to generation {generation}, {}", ended_s - began_s, count(members.into(), "member"));
+    // A rebalance without a length must still be seen.
+    let to = ended_s.max(began_s + data.bins.width_s / 10.0);
+    Cell { row, from: began_s.max(0.0), to, colour: GREY, strength: 1.0, text, written: false }
+}
+
+fn owner_cell(row: usize, owned: &Owned, colour: u8) -> Cell {
+    let text = format!("{} since generation {}", owned.member, owned.generation);
+    Cell { row, from: owned.from_s.max(0.0), to: owned.to_s, colour, strength: 0.4, text, written: false }
 }

@@ -1,4 +1,4 @@
-//! The contents of a chart, as a value without any drawing.
+//! The description of a chart, as a value without any drawing.
 
 use serde::Serialize;
 
@@ -9,6 +9,8 @@ pub struct Panel {
     pub id: String,
     /// The title above the chart.
     pub title: String,
+    /// What the chart leaves out, such as `the worst 8 of 20 topics`. Empty if it leaves out nothing.
+    pub note: String,
     /// The horizontal axis.
     pub x: Axis,
     /// The vertical axis.
@@ -21,6 +23,10 @@ pub struct Panel {
     pub cells: Vec<Cell>,
     /// The lines and points, from back to front.
     pub layers: Vec<Layer>,
+    /// The ranges around some of those lines.
+    pub areas: Vec<Area>,
+    /// The heat map behind the lines.
+    pub heat: Option<Heat>,
     /// The meaning of the cells' colours: a colour and a word for each.
     pub legend: Vec<(u8, String)>,
 }
@@ -33,12 +39,28 @@ impl Panel {
             title: title.to_owned(),
             x,
             y,
+            note: String::new(),
             timed: false,
+            areas: Vec::new(),
+            heat: None,
             rows: Vec::new(),
             cells: Vec::new(),
             layers,
             legend: Vec::new(),
         }
+    }
+
+    /// The same chart with a note on what it leaves out.
+    #[must_use]
+    pub fn noting(self, note: String) -> Panel {
+        Panel { note, ..self }
+    }
+
+    /// Whether it has nothing to draw.
+    pub fn is_empty(&self) -> bool {
+        let has_points = self.layers.iter().flat_map(|layer| &layer.points).any(|(_, y)| y.is_finite());
+        let has_tiles = self.heat.as_ref().is_some_and(|heat| !heat.tiles.is_empty());
+        self.cells.is_empty() && !has_points && !has_tiles
     }
 }
 
@@ -53,6 +75,8 @@ pub struct Axis {
     pub to: f64,
     /// Whether its scale is logarithmic.
     pub log: bool,
+    /// Whether it counts something, so that its labels are whole numbers.
+    pub is_whole: bool,
     /// The labels at 1, 2 and so on. Empty if the axis shows numbers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
@@ -109,61 +133,50 @@ pub struct Cell {
     pub written: bool,
 }
 
-/// The marks on every axis of simulated time.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Scene {
-    /// The faults.
-    pub bands: Vec<Band>,
-    /// The elections of partition leaders.
-    pub elections: Vec<Tick>,
-    /// The kinds of faults of the run, with their colours.
-    pub kinds: Vec<(u8, String)>,
-    /// The time at which all faults had ended, if the run got there.
-    pub healed: Option<f64>,
-    /// The time at which the first violation was seen, if any.
-    pub violation: Option<f64>,
-}
-
-/// What the charts of several runs show beside their panels and their scene.
-#[derive(Debug, Default, Serialize)]
-pub(crate) struct Overlay {
-    /// Whether each fault has its name in the chart.
-    pub(crate) names_faults: bool,
-    pub(crate) areas: Vec<Area>,
-}
-
 /// The range around a line.
-#[derive(Debug, Serialize)]
-pub(crate) struct Area {
-    /// The id of its panel.
-    pub(crate) panel: String,
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Area {
     /// The name of the line's layer.
-    pub(crate) layer: String,
-    pub(crate) colour: u8,
-    /// A position, with the lowest and the highest value there.
-    pub(crate) points: Vec<[f64; 3]>,
-}
-
-/// A fault on a time axis.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Band {
-    /// The time of its beginning, in seconds.
-    pub from: f64,
-    /// The time of its end, in seconds. Equal to `from` if it has no length.
-    pub to: f64,
-    /// The colour of its kind, in `super::PALETTE`.
+    pub layer: String,
+    /// The colour, in `super::PALETTE`.
     pub colour: u8,
-    /// The kind of fault and its targets.
+    /// A position, with the lowest and the highest value there.
+    pub points: Vec<[f64; 3]>,
+}
+
+/// A grid of counts, over time and a logarithmic vertical axis.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Heat {
+    /// The width of a column, in seconds. Column 0 begins at time 0.
+    pub column_s: f64,
+    /// The number of rows for each power of ten. Row 0 begins at the value 1.
+    pub rows_per_decade: i32,
+    /// The column, the row and the count of each tile that is not empty.
+    pub tiles: Vec<(usize, i32, u64)>,
+    /// What the tiles count, such as `sends`.
+    pub unit: String,
+    /// From the least count to the greatest.
+    pub shades: Vec<Shade>,
+}
+
+/// The look of the tiles of a heat map whose counts are in some range.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Shade {
+    /// The least of those counts.
+    pub least: u64,
+    /// The colour, in `super::PALETTE`.
+    pub colour: u8,
+    /// The strength of the colour, from 0 to 1.
+    pub strength: f64,
+    /// The range of counts in the legend.
     pub text: String,
 }
 
-/// A moment on a time axis.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Tick {
-    /// The time in seconds.
-    pub at: f64,
-    /// The description of the event.
-    pub text: String,
+impl Heat {
+    /// The value at which a row begins.
+    pub(super) fn start_of(&self, row: i32) -> f64 {
+        10f64.powf(f64::from(row) / f64::from(self.rows_per_decade))
+    }
 }
 
 /// Serializes points as one flat list, `x, y, x, y`, because points make up most of a page.

@@ -17,6 +17,7 @@ const LEAST_LATENCY_MS: f64 = 0.1;
 /// The charts of the latency and the rate of deliveries. Each has a layer for the first deliveries of each group, and
 /// one for its redeliveries. A run without deliveries has no charts.
 pub(crate) fn share_panels(deliveries: Vec<ShareDelivery>, data: &Data) -> Vec<Panel> {
+    let deliveries_count = deliveries.iter().filter(|delivery| delivery.latency_ms.is_some()).count();
     let mut by_layer = SortedMap::<_, Vec<ShareDelivery>>::new();
     for delivery in deliveries {
         let is_redelivery = delivery.attempt > 1;
@@ -34,9 +35,15 @@ pub(crate) fn share_panels(deliveries: Vec<ShareDelivery>, data: &Data) -> Vec<P
         latencies.push(Layer { name: name.clone(), colour, draw: marks, points: latency_points(&deliveries) });
         rates.push(Layer { name, colour, draw: line, points: rate_points(&deliveries, data.bins) });
     }
+    let is_thinned = deliveries_count > latencies.iter().map(|layer| layer.points.len()).sum();
+    let note = if is_thinned { "the slowest of neighbouring deliveries" } else { "" }.to_owned();
     let y = log_axis("latency (ms)", latencies.iter().flat_map(|layer| &layer.points).map(|(_, y)| *y));
     let mut panels = vec![
-        Panel { y, ..lines(SHARE_CHARTS[0], "Share groups: time from a write to each delivery", "", data, latencies) },
+        Panel {
+            y,
+            note,
+            ..lines(SHARE_CHARTS[0], "Share groups: time from a write to each delivery", "", data, latencies)
+        },
         lines(SHARE_CHARTS[1], "Share groups: deliveries and redeliveries", "records/s", data, rates),
     ];
     panels.retain(|panel| !panel.layers.is_empty());

@@ -4,21 +4,21 @@ use plotters::prelude::*;
 
 use super::draw::{Failure, colour};
 use crate::figures::data::Data;
-use crate::figures::operations::Kind;
-use crate::figures::series::Latency;
+use crate::figures::selection::NumberedScope;
+use crate::figures::series::{Latency, Timings};
 
 const SIZE: (u32, u32) = (240, 56);
 /// Every thumbnail has one logarithmic scale, from 1 ms to 100 s, so that rows can be compared.
 const DECADES: f64 = 5.0;
 const LOWEST_MS: f64 = 1.0;
-const SLICES: usize = 60;
 
 const SEND_COLOUR: u8 = 0;
 const DELIVERY_COLOUR: u8 = 1;
 const FAULT_COLOUR: u8 = 7;
 
 /// The SVG of a run's thumbnail, up to the time at which its faults were healed.
-pub(crate) fn thumbnail(data: &Data, latency: &Latency) -> Result<String, Failure> {
+pub(crate) fn thumbnail(data: &Data) -> Result<String, Failure> {
+    let latency = Latency::of(data, NumberedScope::Cluster);
     let end_s = data.run.healed_s.unwrap_or(data.run.end_s).max(1.0);
     let mut text = String::new();
     {
@@ -28,29 +28,22 @@ pub(crate) fn thumbnail(data: &Data, latency: &Latency) -> Result<String, Failur
             let corners = [(fault.began_s, 0.0), (fault.ended_s.unwrap_or(fault.began_s), DECADES)];
             Rectangle::new(corners, colour(FAULT_COLOUR).mix(0.18).filled())
         }))?;
-        // A delivery has no kind. Sends are drawn last, so that they lie in front.
-        let deliveries = slowest_over_time(latency, None, end_s);
+        // Sends are drawn last, so that they lie in front.
+        let deliveries = slowest_over_time(&latency.delivery, data, end_s);
         chart.draw_series(LineSeries::new(deliveries, colour(DELIVERY_COLOUR).stroke_width(2)))?;
-        let sends = slowest_over_time(latency, Some(Kind::Send), end_s);
+        let sends = slowest_over_time(&latency.send, data, end_s);
         chart.draw_series(LineSeries::new(sends, colour(SEND_COLOUR).stroke_width(2)))?;
         root.present()?;
     }
     Ok(text)
 }
 
-/// A point for each slice of time that has operations of this kind: its middle, and its greatest latency on the logarithmic scale.
-fn slowest_over_time(latency: &Latency, kind: Option<Kind>, end_s: f64) -> Vec<(f64, f64)> {
-    let mut slowest_ms = [None::<f64>; SLICES];
-    for point in latency.raw.iter().filter(|point| point.kind == kind) {
-        let slice = ((point.time_s / end_s * SLICES as f64) as usize).min(SLICES - 1);
-        let so_far = slowest_ms[slice].unwrap_or(LOWEST_MS);
-        slowest_ms[slice] = Some(point.latency_ms.max(so_far));
-    }
+/// A point for each bin with operations before `end_s`: its middle, and its greatest latency on the logarithmic scale.
+fn slowest_over_time(timings: &Timings, data: &Data, end_s: f64) -> Vec<(f64, f64)> {
     let mut points = Vec::new();
-    for (slice, latency_ms) in slowest_ms.into_iter().enumerate() {
-        let Some(latency_ms) = latency_ms else { continue };
-        let middle_s = (slice as f64 + 0.5) * end_s / SLICES as f64;
-        points.push((middle_s, latency_ms.log10().min(DECADES)));
+    for bin in timings.by_bin.iter().filter(|bin| data.bins.middle_s(bin.bin) <= end_s) {
+        let [.., slowest_ms] = bin.quantiles_ms;
+        points.push((data.bins.middle_s(bin.bin), slowest_ms.max(LOWEST_MS).log10().min(DECADES)));
     }
     points
 }

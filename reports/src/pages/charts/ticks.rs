@@ -13,7 +13,8 @@ pub(super) fn ticks(axis: &Axis, wanted: usize) -> Vec<f64> {
         return (from..=to).map(|power| 10f64.powi(power)).collect();
     }
     let span = (axis.to - axis.from).max(1e-9);
-    let rough = span / wanted.max(1) as f64;
+    let least_step = if axis.is_whole { 1.0 } else { 0.0 };
+    let rough = (span / wanted.max(1) as f64).max(least_step);
     let power = 10f64.powf(rough.log10().floor());
     let step = [1.0, 2.0, 5.0, 10.0].into_iter().map(|n| n * power).find(|step| *step >= rough).unwrap_or(rough);
     let first = (axis.from / step).ceil() as i64;
@@ -52,12 +53,13 @@ mod tests {
     use super::*;
 
     fn axis(from: f64, to: f64, log: bool) -> Axis {
-        Axis { label: String::new(), from, to, log, names: Vec::new() }
+        Axis { label: String::new(), from, to, log, is_whole: false, names: Vec::new() }
     }
 
     #[test]
     fn labels_stand_at_round_numbers() {
         assert_eq!(ticks(&axis(0.0, 32.1, false), 8), [0.0, 5.0, 10.0, 15.0, 20.0, 25.0, 30.0]);
+        assert_eq!(ticks(&Axis { is_whole: true, ..axis(0.0, 2.2, false) }, 8), [0.0, 1.0, 2.0]);
         assert_eq!(ticks(&axis(0.5, 2_000.0, true), 5), [1.0, 10.0, 100.0, 1000.0]);
         assert_eq!([0.0, 0.1, 5.0, 1_500.0, 20_000.0, 2e6].map(label), ["0", "0.1", "5", "1500", "20 k", "2 M"]);
         let latency = Axis { label: "latency (ms)".to_owned(), ..axis(0.1, 1e4, true) };

@@ -1,16 +1,16 @@
 //! The charts of a comparison.
 
-use tribunal_contract::StableSort;
+use tribunal_contract::{SortedSet, StableSort};
 
 use super::figures::{Fault, Moment};
 use super::metrics::{Metric, Unit};
 use super::{Comparison, Figures, Group};
 use crate::figures::bins::Bins;
-use crate::pages::charts::{Area, Axis, Draw, Layer, Overlay, Panel, Scene, axis, distributions, log_axis, scene_of};
+use crate::pages::charts::{Area, Axis, Draw, Layer, PALETTE, Panel, Scene, axis, distributions, log_axis};
 use crate::range_and_median;
 
-/// The number of groups that a chart can tell apart by colour. Further ones get dashes.
-const COLOURS: usize = 8;
+/// The number of groups that a chart can tell apart by colour. It leaves out further ones, and says so.
+const COLOURS: usize = PALETTE.len();
 /// Those that the first groups do not have.
 const FAULT_COLOURS: [u8; 4] = [7, 4, 6, 3];
 /// Faults of different runs are the same if their times differ by less than this, in seconds.
@@ -28,52 +28,60 @@ const WIDE: f64 = 30.0;
 pub(super) struct Charts {
     pub(super) panels: Vec<Panel>,
     pub(super) scene: Scene,
-    pub(super) overlay: Overlay,
     /// Whether some runs have faults that are not drawn, because others lack them.
     pub(super) has_other_faults: bool,
 }
 
 impl Comparison {
     pub(super) fn charts(&self) -> Charts {
-        let mut overlay = Overlay { names_faults: true, areas: Vec::new() };
-        let latency = |moments: &[&Moment]| moments.iter().filter_map(|one| one.p99_ms).reduce(f64::max);
-        let available = |moments: &[&Moment]| {
+        let named = self.groups.iter().take(COLOURS).map(|group| (self.name_of(group), group.distribution()));
+        let mut panels = vec![
+            self.latency_over_time(),
+            self.availability_over_time(),
+            self.tail(),
+            distributions("distributions", "Latency of sends, empirical distribution", &Vec::from_iter(named)),
+        ];
+        if self.groups.len() > COLOURS {
+            panels
+                .iter_mut()
+                .for_each(|panel| panel.note = format!("the first {COLOURS} of {} lines", self.groups.len()));
+        }
+        // The table says already that nothing was lost.
+        let metrics =
+            self.all_metrics().into_iter().filter(|metric| metric.unit != Unit::Records || self.occurs(metric));
+        panels.extend(metrics.map(|metric| self.by_group(metric)));
+        panels.retain(|panel| !panel.is_empty());
+        let (faults, has_other_faults) = self.common_faults();
+        let bands = faults.iter().map(|fault| (&fault.kind[..], fault.title.clone(), fault.from_s, fault.to_s));
+        let subject = format!("{} · {} · {}", self.title, self.seeds(), self.scope);
+        Charts { panels, scene: Scene { subject, ..Scene::of_faults(bands, &FAULT_COLOURS) }, has_other_faults }
+    }
+
+    fn latency_over_time(&self) -> Panel {
+        let p99_ms = |moments: &[&Moment]| moments.iter().filter_map(|one| one.p99_ms).reduce(f64::max);
+        let panel = self.over_time("overlay", "Latency of sends, p99, by when they were due", p99_ms);
+        let spread = panel.areas.iter().flat_map(|area| &area.points).flat_map(|&[_, low, high]| [low, high]);
+        Panel { y: log_axis("latency (ms)", spread), ..panel }
+    }
+
+    fn availability_over_time(&self) -> Panel {
+        let percentage = |moments: &[&Moment]| {
             let (prompt, sends) = moments.iter().fold((0, 0), |(a, b), one| (a + one.prompt, b + one.sends));
             (sends > 0).then(|| 100.0 * prompt as f64 / sends as f64)
         };
-        let mut over_time = [
-            self.over_time("overlay", "Latency of sends, p99, by when they were due", latency, &mut overlay),
-            self.over_time("availability", "Availability: sends acknowledged within 0.5 s", available, &mut overlay),
-        ];
-        let spread = overlay.areas.iter().filter(|area| area.panel == over_time[0].id).flat_map(|area| &area.points);
-        // The room above the values is for the names of the faults.
-        over_time[0].y = log_axis("latency (ms)", spread.flat_map(|[_, low, high]| [*low, *high * 2.0]));
-        over_time[1].y = axis("availability (%)", 0.0, 115.0);
-        let named = Vec::from_iter(self.groups.iter().map(|group| (self.name_of(group), group.distribution())));
-        let mut panels = Vec::from(over_time);
-        panels
-            .extend([self.tail(), distributions("distributions", "Latency of sends, empirical distribution", &named)]);
-        // The table says already that nothing was lost.
-        let metrics = [self.metrics(true), self.metrics(false)].concat();
-        let metrics = metrics.into_iter().filter(|metric| metric.unit != Unit::Records || self.occurs(metric));
-        panels.extend(metrics.map(|metric| self.by_group(metric)));
-        panels.retain(|panel| panel.layers.iter().flat_map(|layer| &layer.points).any(|(_, y)| y.is_finite()));
-        let (faults, has_other_faults) = self.common_faults();
-        let scene = scene_of(
-            faults.iter().map(|fault| (&fault.kind[..], fault.title.clone(), fault.from_s, fault.to_s)),
-            &FAULT_COLOURS,
-        );
-        Charts { panels, scene, overlay, has_other_faults }
+        let runs = self.groups.iter().flat_map(|group| &group.runs);
+        let times = SortedSet::from_iter(runs.map(|run| format!("{} s", run.available_within_s)));
+        let title = format!("Availability: sends acknowledged within {}", Vec::from_iter(times).join(" or "));
+        Panel { y: axis("availability (%)", 0.0, 108.0), ..self.over_time("availability", &title, percentage) }
     }
 
     fn layer(&self, nth: usize, points: Vec<(f64, f64)>) -> Layer {
-        let draw = if nth < COLOURS { Draw::Line } else { Draw::Dashes };
-        Layer { name: self.name_of(&self.groups[nth]), colour: (nth % COLOURS) as u8, draw, points }
+        Layer { name: self.name_of(&self.groups[nth]), colour: nth as u8, draw: Draw::Line, points }
     }
 
     /// A chart of a figure over time, which `value` computes from a run's moments in one bin. Each group has its median as a
-    /// line, and its range as an area in `overlay`. Both have a gap where no run has a value. The caller sets the vertical axis.
-    fn over_time(&self, id: &str, title: &str, value: fn(&[&Moment]) -> Option<f64>, overlay: &mut Overlay) -> Panel {
+    /// line, and its range as an area. Both have a gap where no run has a value. The caller sets the vertical axis.
+    fn over_time(&self, id: &str, title: &str, value: fn(&[&Moment]) -> Option<f64>) -> Panel {
         let runs = || self.groups.iter().flat_map(|group| &group.runs);
         let end_s = runs().filter_map(|run| run.moments.last()).map(|last| last.at_s).fold(0.0, f64::max);
         // No run has wider bins than the longest, so each of these gets a value from each run that has sent something.
@@ -84,8 +92,8 @@ impl Comparison {
             run.moments.iter().for_each(|moment| by_bin[bins.of_time(moment.at_s)].push(moment));
             Vec::from_iter(by_bin.iter().map(|moments| value(moments)))
         };
-        let mut layers = Vec::new();
-        for (nth, group) in self.groups.iter().enumerate().take(2 * COLOURS) {
+        let (mut layers, mut areas) = (Vec::new(), Vec::new());
+        for (nth, group) in self.groups.iter().enumerate().take(COLOURS) {
             let values = Vec::from_iter(group.runs.iter().map(of_run));
             let mut medians = Vec::new();
             let mut ranges = Vec::new();
@@ -99,20 +107,14 @@ impl Comparison {
             }
             let layer = self.layer(nth, medians);
             for stretch in ranges.split(|[_, low, _]| low.is_nan()).filter(|stretch| !stretch.is_empty()) {
-                let points = stretch.to_vec();
-                overlay.areas.push(Area {
-                    panel: id.to_owned(),
-                    layer: layer.name.clone(),
-                    colour: layer.colour,
-                    points,
-                });
+                areas.push(Area { layer: layer.name.clone(), colour: layer.colour, points: stretch.to_vec() });
             }
             layers.push(layer);
         }
         let has_seeds = self.groups.iter().any(|group| group.runs.len() > 1);
         let title = if has_seeds { format!("{title}; median and range of {}", self.seeds()) } else { title.to_owned() };
         let x = axis("time (s)", 0.0, bins.start_s(bins.count));
-        Panel { timed: true, ..Panel::of_layers(id, &title, x, axis("", 0.0, 1.0), layers) }
+        Panel { timed: true, areas, ..Panel::of_layers(id, &title, x, axis("", 0.0, 1.0), layers) }
     }
 
     /// The chart of each group's latency at the percentiles of [`TAIL`]. A percentile is drawn only if there are enough sends for
@@ -132,7 +134,7 @@ impl Comparison {
             }
             points
         };
-        let groups = self.groups.iter().enumerate().take(2 * COLOURS);
+        let groups = self.groups.iter().enumerate().take(COLOURS);
         let layers = Vec::from_iter(groups.map(|(nth, group)| self.layer(nth, points(group))));
         let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| &layer.points).map(|(_, ms)| *ms));
         let x = named_axis("percentile", TAIL.map(|(name, _)| name.to_owned()).into());
@@ -156,7 +158,7 @@ impl Comparison {
         let y = match metric.unit {
             Unit::Milliseconds => log_axis("latency (ms)", values()),
             Unit::Percent => axis("%", (values().fold(100.0, f64::min) - 2.0).max(0.0).floor(), 100.0),
-            Unit::Records => axis("records", 0.0, values().fold(0.0, f64::max) * 1.1),
+            Unit::Records => Axis { is_whole: true, ..axis("records", 0.0, values().fold(0.0, f64::max) * 1.1) },
             Unit::Seconds => axis("s", 0.0, values().fold(0.0, f64::max) * 1.1),
         };
         let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
@@ -210,11 +212,13 @@ impl Comparison {
                 fault.title = fault.kind.clone();
             }
         }
+        common.stable_sort_by(|a, b| a.from_s.total_cmp(&b.from_s));
         let has_others = all().any(|fault| !common.iter().any(|own| is_same(own, fault)));
         (common, has_others)
     }
 }
 
 fn named_axis(label: &str, names: Vec<String>) -> Axis {
-    Axis { label: label.to_owned(), from: 0.5, to: names.len() as f64 + 0.5, log: false, names }
+    let unnamed = axis(label, 0.5, names.len() as f64 + 0.5);
+    Axis { names, ..unnamed }
 }

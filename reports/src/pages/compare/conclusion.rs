@@ -12,13 +12,37 @@ use crate::words::{count, list};
 const CERTAIN: f64 = 0.01;
 /// A smaller share of a figure is not worth a sentence, however certain it is.
 const LEAST_SHARE: f64 = 0.02;
-/// The same where single runs are compared.
+/// The least share of a figure that is worth a sentence where single runs are compared.
 const LEAST_SHARE_OF_ONE_RUN: f64 = 0.1;
+/// The number of topics and consumer groups that get a sentence.
+const MOST_PARTS: usize = 6;
 
 impl Comparison {
-    /// What the comparison shows. For a sweep, that is which figures respond to its knob.
+    /// What the comparison shows, and then what it shows of each topic and consumer group in which something differs.
     pub fn conclusions(&self) -> Vec<String> {
+        let mut sentences = self.own_conclusions();
+        let differing = Vec::from_iter(self.parts().into_iter().filter(Comparison::has_difference));
+        if !differing.is_empty() {
+            sentences.iter_mut().for_each(|sentence| sentence.insert_str(0, &format!("{}: ", self.scope)));
+        }
+        for part in differing.iter().take(MOST_PARTS) {
+            sentences.extend(part.own_conclusions().into_iter().map(|sentence| format!("{}: {sentence}", part.scope)));
+        }
+        if differing.len() > MOST_PARTS {
+            let others = differing[MOST_PARTS..].iter().map(|part| &part.scope);
+            sentences.push(format!("figures also differ in {}.", list(others)));
+        }
+        sentences
+    }
+
+    /// What its own figures show. For a sweep, that is which of them respond to its knob.
+    pub(super) fn own_conclusions(&self) -> Vec<String> {
         if self.is_sweep() { Vec::from_iter(self.responses()) } else { self.against_first() }
+    }
+
+    /// Whether it is conclusive, and any of its figures differs beyond chance.
+    fn has_difference(&self) -> bool {
+        self.is_conclusive() && self.all_metrics().into_iter().any(|metric| self.responds(metric))
     }
 
     /// A sentence for each group after the first, which it is compared with.
@@ -34,9 +58,12 @@ impl Comparison {
         if !first.is_conclusive() || !group.is_conclusive() {
             return "inconclusive".to_owned();
         }
+        if first.runs.is_empty() != group.runs.is_empty() {
+            return format!("only {} has it", if first.runs.is_empty() { &group.label } else { &first.label });
+        }
         let mut certain = violations(first, group);
         let mut in_each_seed = Vec::new();
-        for metric in self.metrics(true) {
+        for metric in self.all_metrics() {
             match clause(metric, first, group) {
                 Some(clause) => certain.push(clause),
                 None => in_each_seed.extend(unanimous_change(metric, first, group)),
@@ -45,7 +72,7 @@ impl Comparison {
         let (certain, in_each_seed) = (certain.join(", "), in_each_seed.join(", "));
         let has_seeds = first.runs.len() > 1 && group.runs.len() > 1;
         match (certain.is_empty(), in_each_seed.is_empty()) {
-            (true, _) if !has_seeds => "no key figure differs by a tenth; one seed says little about others".to_owned(),
+            (true, _) if !has_seeds => "no figure differs by a tenth; one seed says little about others".to_owned(),
             (false, _) if !has_seeds => format!("{certain}; with one seed that may be chance"),
             (true, true) => "nothing differs beyond chance".to_owned(),
             (false, true) => format!("{certain}, and nothing else differs beyond chance"),

@@ -1,5 +1,6 @@
 //! The figures of a run in a comparison.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
@@ -9,10 +10,11 @@ use super::doubts::Doubt;
 use super::settings::Settings;
 use crate::figures::data::Data;
 use crate::figures::operations::Kind;
-use crate::figures::series::{Distribution, Series, Window};
+use crate::figures::series::{Distribution, Sums, Window};
 use crate::figures::statistics::Mean;
 use crate::figures::totals::Latencies;
-use crate::{FaultRecord, KeyFigures, Reading, ReportError, RunFolder};
+use crate::pages::charts::View;
+use crate::{FaultRecord, KeyFigures, Reading, ReportError, RunFolder, Scope};
 
 /// The figures of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,7 +33,7 @@ pub struct Figures {
     pub acknowledged: f64,
     /// The time that a partition was unavailable, in seconds, as the mean over partitions.
     pub unavailable_s: f64,
-    /// The mean time in seconds from a fault to the next leader's first acknowledgement. `None` without failovers.
+    /// The mean time in seconds from a fault to the next leader. `None` without failovers.
     pub failover_s: Option<f64>,
     /// The longest wait of a partition for any acknowledgement.
     pub outage_s: f64,
@@ -45,43 +47,49 @@ pub struct Figures {
     pub(super) faults: Vec<Fault>,
     /// The share of sends that were acknowledged promptly.
     pub(super) available: Option<f64>,
+    /// The time within which a send has counted as available.
+    pub(super) available_within_s: f64,
     /// `None` for a folder without them.
     pub(super) key: Option<KeyFigures>,
     pub(super) doubt: Option<Doubt>,
 }
 
 impl Figures {
-    /// The figures of a run. A key figure wins over its series, which leave out the waits of blocked sends if the folder has no
-    /// `waits.json`.
-    fn of(data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) -> Figures {
+    /// The figures of the cluster, a topic or a group in one run. `key` are its key figures. One of those wins over its series,
+    /// which leave out the waits of blocked sends if the folder has no `waits.json`.
+    fn of(View { data, series, sums }: View<'_>, key: Option<KeyFigures>, doubt: Option<Doubt>) -> Figures {
         let key_figure = |figure: fn(&KeyFigures) -> Option<f64>| key.as_ref().and_then(figure);
-        let availability = &series.availability;
-        let [series_p50_ms, _, series_p99_ms, series_max_ms] = series.latency.send.quantiles_ms;
+        let (availability, scope) = (&series.availability, &sums.scope);
+        let [series_p50_ms, _, series_p99_ms, series_max_ms] = sums.latency.send.whole.quantiles_ms;
         let p50_ms = key_figure(|key| key.send_p50_s).map_or(series_p50_ms, |seconds| seconds * 1e3);
         let p99_ms = key_figure(|key| key.send_p99_s).map_or(series_p99_ms, |seconds| seconds * 1e3);
-        let outage_s = key_figure(|key| Some(key.write_outage.as_ref()?.length_s)).unwrap_or(availability.longest_s);
-        let available = key_figure(|key| key.availability).or(availability.overall.prompt());
+        let outage_s = key_figure(|key| Some(key.write_outage.as_ref()?.length_s));
+        let outage_s = outage_s.unwrap_or_else(|| availability.longest_s(scope));
+        let windows =
+            Vec::from_iter(availability.windows.iter().filter(|window| scope.has_partition(&window.partition)));
         // An empty `sum` is a negative zero.
-        let all_windows_s = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
-        let [.., slowest_delivery_ms] = series.latency.delivery.quantiles_ms;
-        let failovers_s = series.recovery.rows.iter().filter_map(|row| row.acknowledged_s);
+        let all_windows_s = windows.iter().fold(0.0, |sum, window| sum + window.length_s());
+        let partitions = scope.partitions_of(&availability.partitions, |share| &share.name).len();
+        let deliveries = &sums.latency.delivery.whole;
+        let [.., slowest_delivery_ms] = deliveries.quantiles_ms;
         Figures {
             seed: data.verdict.seed.clone(),
-            broken: violated_properties(data),
+            broken: if *scope == Scope::Cluster { violated_properties(data) } else { Vec::new() },
             p50_ms,
             p99_ms,
             max_ms: series_max_ms.max(p99_ms),
-            acknowledged: acknowledged_share(data, series),
-            unavailable_s: all_windows_s / availability.partitions.len().max(1) as f64,
-            failover_s: Mean::of(failovers_s).map(|mean| mean.mean),
+            acknowledged: acknowledged_share(sums),
+            unavailable_s: all_windows_s / partitions.max(1) as f64,
+            failover_s: series.recovery.failover_s(scope),
             outage_s,
-            delivery_s: (series.latency.delivery.count > 0).then_some(slowest_delivery_ms / 1e3),
+            delivery_s: (deliveries.count > 0).then_some(slowest_delivery_ms / 1e3),
             // The longest wait may be too short for a window.
-            outages_s: outage_s.max(covered_s(&availability.windows)),
-            moments: moments(data, series),
+            outages_s: outage_s.max(covered_s(&windows)),
+            moments: moments(data, sums),
             end_s: data.run.end_s,
             faults: data.faults.iter().filter(|fault| fault.happened()).map(Fault::of).collect(),
-            available,
+            available: key_figure(|key| key.availability).or(sums.sends.prompt()),
+            available_within_s: data.available_within_s(),
             key,
             doubt,
         }
@@ -109,15 +117,15 @@ fn violated_properties(data: &Data) -> Vec<String> {
 }
 
 /// The share of the due records that were acknowledged, from 0 to 1. It is 1 if none were due.
-fn acknowledged_share(data: &Data, series: &Series) -> f64 {
-    let of_due_records = data.totals.records.iter().filter(|records| matches!(records.kind, Kind::Send | Kind::Unsent));
-    let due: u64 = of_due_records.flat_map(|records| records.counts.values()).sum();
-    let acknowledged = series.availability.overall.sum().acknowledged;
+fn acknowledged_share(sums: &Sums) -> f64 {
+    let of_due_records = sums.rate.totals.iter().filter(|((kind, _), _)| matches!(kind, Kind::Send | Kind::Unsent));
+    let due: u64 = of_due_records.map(|(_, records)| records).sum();
+    let acknowledged = sums.sends.sum().acknowledged;
     if due > 0 { acknowledged as f64 / due as f64 } else { 1.0 }
 }
 
 /// The time that at least one of the windows covers, in seconds. They must be ordered by their beginnings.
-fn covered_s(windows: &[Window]) -> f64 {
+fn covered_s(windows: &[&Window]) -> f64 {
     let mut total_s = 0.0;
     let mut counted_until_s = f64::NEG_INFINITY;
     for window in windows {
@@ -128,12 +136,12 @@ fn covered_s(windows: &[Window]) -> f64 {
 }
 
 /// A moment for each bin with sends.
-fn moments(data: &Data, series: &Series) -> Vec<Moment> {
+fn moments(data: &Data, sums: &Sums) -> Vec<Moment> {
     /// A logarithmic axis cannot show a latency of zero.
     const LEAST_MS: f64 = 1e-3;
     let mut moments = Vec::new();
-    for (bin, counts) in series.availability.overall.counts.iter() {
-        let latencies = series.latency.by_bin.iter().find(|latencies| latencies.bin == bin);
+    for (bin, counts) in sums.sends.counts.iter() {
+        let latencies = sums.latency.send.by_bin.iter().find(|latencies| latencies.bin == bin);
         let p99_ms = latencies.map(|latencies| latencies.quantiles_ms).map(|[_, _, p99_ms, _]| p99_ms.max(LEAST_MS));
         moments.push(Moment { at_s: data.bins.middle_s(bin), sends: counts.sends, prompt: counts.prompt, p99_ms });
     }
@@ -163,7 +171,7 @@ impl Fault {
     fn of(record: &FaultRecord) -> Fault {
         Fault {
             kind: record.kind.clone(),
-            title: crate::words::spell_brokers(&record.title(), &[]),
+            title: crate::words::spell_brokers(&record.written_title(), &[]),
             from_s: record.began_s,
             to_s: record.ended_s.unwrap_or(record.began_s),
         }
@@ -171,7 +179,7 @@ impl Fault {
 }
 
 /// Runs shown as one: those of a scenario or of one value of a sweep, or a single run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Group {
     /// The name of the group.
     pub label: String,
@@ -183,6 +191,8 @@ pub struct Group {
     pub(super) settings: Settings,
     /// Where the timeouts of its runs come from.
     pub(super) defaults: String,
+    /// The same runs with the figures of one topic or consumer group. These have no settings.
+    pub(super) parts: BTreeMap<Scope, Group>,
 }
 
 impl Group {
@@ -195,23 +205,25 @@ impl Group {
             sends: Latencies::default().histogram(),
             settings: Settings::default(),
             defaults: String::new(),
+            parts: BTreeMap::new(),
         }
     }
 
-    /// Adds the figures, the settings and the latencies of a run. The latencies of a run that was cut short are left out.
-    fn add_run(&mut self, data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) {
+    /// Adds the figures and the latencies of a run. The latencies of a run that was cut short are left out.
+    fn add_run(&mut self, view: View<'_>, whole_run: Option<&KeyFigures>, doubt: Option<Doubt>) {
         let is_cut_short = doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short);
         if !is_cut_short {
             // Adding cannot fail: both histograms have the same precision and grow on demand.
-            let _ = self.sends.add(&series.latency.send_histogram);
+            let _ = self.sends.add(&view.sums.latency.send.histogram);
         }
-        self.defaults.clone_from(&data.conditions.defaults);
-        let mut settings = Settings::of(&data.plan);
-        if !data.verdict.bugs.is_empty() {
-            settings.set("planted bugs", data.verdict.bugs.join(", "));
-        }
-        self.add_settings(settings);
-        self.runs.push(Figures::of(data, series, key, doubt));
+        self.defaults.clone_from(&view.data.conditions.defaults);
+        let key = whole_run.and_then(|figures| figures.of(view.scope())).map(Cow::into_owned);
+        self.runs.push(Figures::of(view, key, doubt));
+    }
+
+    /// The runs with the figures of a topic or a consumer group, which are added if they are new.
+    fn part(&mut self, scope: &Scope) -> &mut Group {
+        self.parts.entry(scope.clone()).or_insert_with(|| Group::new(self.label.clone()))
     }
 
     /// Takes the settings of runs that are about to be added.
@@ -227,7 +239,17 @@ impl Group {
         let Reading { data, series, .. } = Reading::without_trace(folder)?;
         let answer = folder.read_answer()?;
         let doubt = Doubt::of(&data, &answer, data.waits.is_some());
-        self.add_run(&data, &series, answer.figures, doubt);
+        let mut settings = Settings::of(&data.plan);
+        if !data.verdict.bugs.is_empty() {
+            settings.set("planted bugs", data.verdict.bugs.join(", "));
+        }
+        self.add_settings(settings);
+        let (data, series) = (&data, &series);
+        for scope in &series.parts {
+            let view = View { data, series, sums: &series.sums_of(data, scope) };
+            self.part(scope).add_run(view, answer.figures.as_ref(), doubt.clone());
+        }
+        self.add_run(View { data, series, sums: &series.whole }, answer.figures.as_ref(), doubt);
         Ok(())
     }
 
@@ -245,6 +267,9 @@ impl Group {
         }
         self.not_run += other.not_run;
         self.runs.extend(other.runs);
+        for (scope, part) in other.parts {
+            self.part(&scope).merge(part);
+        }
     }
 
     /// The latency of sends over all runs that reached their end.

@@ -20,7 +20,7 @@ impl Comparison {
     }
 
     /// Whether a figure differs between the first value and another, or between its extremes.
-    fn responds(&self, metric: &Metric) -> bool {
+    pub(super) fn responds(&self, metric: &Metric) -> bool {
         let groups = Vec::from_iter(self.groups.iter().filter(|group| group.is_conclusive()));
         let extremes = extremes(groups.iter().map(|group| metric.median(group)));
         let mut pairs = (1..groups.len()).map(|other| [0, other]).chain(extremes);
@@ -73,13 +73,13 @@ impl Comparison {
         medians().map(|median| median.map_or('·', bar)).collect()
     }
 
-    /// Which key figures respond to the knob. `None` without two values whose runs are conclusive.
+    /// Which figures respond to the knob. `None` without two values whose runs are conclusive.
     pub(super) fn responses(&self) -> Option<String> {
         let groups = Vec::from_iter(self.groups.iter().filter(|group| group.is_conclusive()));
         if groups.len() < 2 {
             return None;
         }
-        let responding = self.metrics(true).into_iter().filter(|metric| self.responds(metric));
+        let responding = self.all_metrics().into_iter().filter(|metric| self.responds(metric));
         let mut names = Vec::from_iter(responding.map(|metric| metric.name));
         if groups.iter().any(|group| !violations(groups[0], group).is_empty()) {
             names.push("violations");
@@ -87,7 +87,7 @@ impl Comparison {
         let has_seeds = groups.iter().all(|group| group.runs.len() > 1);
         let sentence = match (names.len(), has_seeds) {
             (0, true) => "nothing differs beyond chance".to_owned(),
-            (0, false) => "no key figure differs by a tenth; one seed says little about others".to_owned(),
+            (0, false) => "no figure differs by a tenth; one seed says little about others".to_owned(),
             (_, true) => format!("figures that differ beyond chance: {}", names.join(", ")),
             (_, false) => format!("figures that differ: {}; with one seed that may be chance", names.join(", ")),
         };

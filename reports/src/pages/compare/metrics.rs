@@ -74,7 +74,7 @@ pub(super) static METRICS: [Metric; 17] = [
         id: "failover",
         column: "failover_s",
         name: "failover",
-        title: "Failover: from the fault to the next leader's first acknowledgement",
+        title: "Failover: from the fault to the next leader, mean over partitions",
         unit: Unit::Seconds,
         of: |run| run.failover_s,
     },
@@ -114,7 +114,7 @@ pub(super) static METRICS: [Metric; 17] = [
         id: "available",
         column: "availability_percent",
         name: "availability",
-        title: "Availability: sends acknowledged within 0.5 s",
+        title: "Availability",
         unit: Unit::Percent,
         of: |run| Some(run.available? * 100.0),
     },
@@ -316,6 +316,11 @@ impl Comparison {
         let mut all = Vec::from_iter(METRICS.iter().filter(|metric| is_key(metric) == key).filter(is_known));
         all.stable_sort_by_key(|metric| KEY.iter().position(|id| *id == metric.id));
         all
+    }
+
+    /// All figures that some run has, the key figures first.
+    pub(super) fn all_metrics(&self) -> Vec<&'static Metric> {
+        [self.metrics(true), self.metrics(false)].concat()
     }
 
     /// Whether some run has more than 0 of it.

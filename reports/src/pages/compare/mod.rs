@@ -7,15 +7,16 @@ mod figures;
 mod line;
 mod metrics;
 mod page;
+mod parts;
 mod settings;
 
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::StableSort;
 
-use crate::pages::charts::write_overlaid;
+use crate::pages::charts::write_pictures;
 use crate::pages::report_options::ReportOptions;
-use crate::{ReportError, RunFolder};
+use crate::{ReportError, RunFolder, Scope};
 
 pub use crate::figures::statistics::{Mean, Paired};
 pub use figures::{Figures, Group};
@@ -29,6 +30,8 @@ pub struct Comparison {
     pub about: String,
     /// The setting that differs between groups: `cluster.session_timeout`. Empty if the groups are single runs.
     pub knob: String,
+    /// Whose figures are compared.
+    pub scope: Scope,
     /// The groups, in the order in which they are shown.
     pub groups: Vec<Group>,
 }
@@ -83,7 +86,7 @@ impl Comparison {
         Comparison { title, groups, ..Comparison::default() }
     }
 
-    /// Writes `compare.html`, `compare.csv` and a picture of each chart into a folder, which it creates. Returns the
+    /// Writes `compare.html`, two CSV files and a picture of each chart into a folder, which it creates. Returns the
     /// path of the page.
     ///
     /// # Errors
@@ -95,8 +98,9 @@ impl Comparison {
         for name in ids.flat_map(|id| ["svg", "png"].map(|ending| format!("{id}.{ending}"))) {
             drop(std::fs::remove_file(folder.join("charts").join(name)));
         }
-        write_overlaid(&drawn.panels, (&drawn.scene, &drawn.overlay), &folder.join("charts"), options.png)?;
+        write_pictures(&drawn.panels, &drawn.scene, &folder.join("charts"), options.png)?;
         self.write_csv(&folder.join("compare.csv"))?;
+        self.write_csv_of_parts(&folder.join("compare_parts.csv"))?;
         let page = crate::files::own_file::page_place(&folder.join("compare.html"));
         crate::files::whole_file::write(&page, self.page(&drawn)).map_err(ReportError::io(&page))?;
         Ok(page)

@@ -1,54 +1,85 @@
 //! The page of a comparison.
 
+use std::path::Path;
+
 use maud::{Html, html};
 use tribunal_contract::SortedSet;
 
 use super::charts::Charts;
 use super::metrics::METRICS;
 use super::{Comparison, Figures};
-use crate::ReportError;
-use crate::pages::page::{Section, charts, existing_charts, folded, page_of_charts, paragraphs, table};
+use crate::pages::page::{Part, Section, charts, existing_charts, folded, page_of_charts, paragraphs, scoped, table};
 use crate::text::cells;
+use crate::{ReportError, Scope};
 
 /// More figures do not fit side by side.
 const FIGURES_OF_A_TABLE: usize = 6;
 /// More different settings are folded, so that the conclusion is in view.
 const SHOWN_SETTINGS: usize = 10;
+/// Scripts may read the columns of a CSV file by position, so the violations keep this one.
+const VIOLATIONS_COLUMN: usize = 8;
+/// The charts over time.
+const OVER_TIME: [&str; 2] = ["overlay", "availability"];
 
 impl Comparison {
     pub(super) fn page(&self, drawn: &Charts) -> String {
-        let (panels, first) = (&drawn.panels, ["overlay", "availability", "tail"]);
-        let leading = self.leading().map(|metric| metric.id);
-        let ids = panels.iter().map(|panel| panel.id.as_str());
-        let others = Vec::from_iter(ids.filter(|id| !first.contains(id) && Some(*id) != leading));
-        let has_timed_charts = panels.iter().any(|panel| first[..2].contains(&panel.id.as_str()));
-        let over_time = html! {
-            (existing_charts(&first[..2], panels))
-            @if drawn.has_other_faults && has_timed_charts {
-                p class="hint" { "Faults whose times differ between the seeds are not drawn." }
-            }
+        let scopes = self.scopes();
+        let chosen = if Scope::are_several_of_a_kind(&scopes) { Part::chosen(&scopes) } else { Vec::new() };
+        let of_parts = Vec::from_iter(chosen.iter().map(|(scope, _)| self.of_part(scope)));
+        let drawn_parts = Vec::from_iter(of_parts.iter().map(Comparison::charts));
+        let versions = Vec::from_iter([(self, drawn)].into_iter().chain(of_parts.iter().zip(&drawn_parts)));
+        let by_scope = |piece: fn(&Comparison, &Charts) -> Html| {
+            scoped(versions.iter().map(|(comparison, drawn)| (&comparison.scope, piece(comparison, drawn))))
         };
         let mut sections = [
-            Section { id: "over-time", title: "Latency and availability over time", body: over_time },
-            Section { id: "tail", title: "Tail of latency", body: existing_charts(&first[2..], panels) },
-            Section { id: "figures", title: "Figures", body: self.figures() },
-            Section { id: "charts", title: "Charts of the figures", body: charts(&others) },
-            Section { id: "runs", title: "Runs", body: self.runs() },
+            Section {
+                id: "over-time",
+                title: "Latency and availability over time",
+                body: by_scope(|_, drawn| over_time(drawn)),
+            },
+            Section {
+                id: "tail",
+                title: "Tail of latency",
+                body: by_scope(|_, drawn| existing_charts(&["tail"], &drawn.panels)),
+            },
+            Section { id: "figures", title: "Figures", body: by_scope(|comparison, _| comparison.figures()) },
+            Section { id: "charts", title: "Charts of the figures", body: by_scope(Comparison::other_charts) },
+            Section { id: "runs", title: "Runs", body: by_scope(|comparison, _| comparison.runs()) },
         ];
         if self.is_sweep() {
             sections[..3].rotate_right(1);
         }
-        page_of_charts(
-            &self.title,
-            &self.head(&existing_charts(leading.as_slice(), panels)),
-            &sections,
-            panels,
-            Some((&drawn.scene, &drawn.overlay)),
-        )
+        let head = self.head(&by_scope(Comparison::headline));
+        let part = |((scope, of_its_kind), drawn): ((&Scope, usize), Charts)| Part {
+            scope: scope.clone(),
+            panels: drawn.panels,
+            scene: drawn.scene,
+            partition: None,
+            of_its_kind,
+        };
+        let parts = Vec::from_iter(chosen.into_iter().zip(drawn_parts).map(part));
+        page_of_charts(&self.title, &head, &sections, &drawn.panels, Some((&drawn.scene, &parts)))
     }
 
-    /// The result, with the `chart` of a sweep's leading figure, and the settings that differ.
-    fn head(&self, chart: &Html) -> Html {
+    /// The conclusions, with the line and the chart of a sweep's leading figure.
+    fn headline(&self, drawn: &Charts) -> Html {
+        html! {
+            @if self.scope != Scope::Cluster { h2 { (self.scope.to_string()) } }
+            (paragraphs("conclusion", self.line().as_slice()))
+            (existing_charts(self.leading().map(|metric| metric.id).as_slice(), &drawn.panels))
+            (paragraphs("conclusion", &self.conclusions()))
+        }
+    }
+
+    /// The placeholders of the charts that have no place of their own.
+    fn other_charts(&self, drawn: &Charts) -> Html {
+        let leading = self.leading().map(|metric| metric.id);
+        let has_own_place = |id: &str| OVER_TIME.contains(&id) || id == "tail" || Some(id) == leading;
+        charts(&Vec::from_iter(drawn.panels.iter().map(|panel| panel.id.as_str()).filter(|id| !has_own_place(id))))
+    }
+
+    /// The `result`, and the settings that differ.
+    fn head(&self, result: &Html) -> Html {
         html! {
             h1 {
                 @if !self.is_conclusive() { span class="badge warn" id="verdict" { "INCONCLUSIVE" } }
@@ -56,9 +87,7 @@ impl Comparison {
             }
             (paragraphs("conclusion", self.doubt().as_slice()))
             (paragraphs("note", &self.reasons()))
-            (paragraphs("conclusion", self.line().as_slice()))
-            (chart)
-            (paragraphs("conclusion", &self.conclusions()))
+            (result)
             @if !self.about.is_empty() { p { (self.about) } }
             @if self.is_sweep() && self.groups.len() > 1 {
                 (folded("Each value against the first", &paragraphs("note", &self.against_first())))
@@ -133,28 +162,66 @@ impl Comparison {
     }
 
     /// Writes the figures of every run as CSV, with units in the header.
-    pub(super) fn write_csv(&self, path: &std::path::Path) -> Result<(), ReportError> {
-        let wrong = |error| ReportError::csv(path, error);
-        let mut out = csv::Writer::from_writer(Vec::new());
-        let mut header =
-            Vec::from_iter([self.first_column(), "seed"].into_iter().chain(METRICS.iter().map(|metric| metric.column)));
-        header.insert(8, "did_not_hold");
+    pub(super) fn write_csv(&self, path: &Path) -> Result<(), ReportError> {
+        write_rows(path, [self.csv_header()].into_iter().chain(self.csv_rows()))
+    }
+
+    /// Writes the same columns for each topic and consumer group, and two that say whose a row is.
+    pub(super) fn write_csv_of_parts(&self, path: &Path) -> Result<(), ReportError> {
+        let mut rows = vec![[self.csv_header(), vec!["of".to_owned(), "name".to_owned()]].concat()];
+        for scope in self.scopes() {
+            let whose = scope.columns().map(str::to_owned).to_vec();
+            rows.extend(self.of_part(&scope).csv_rows().into_iter().map(|row| [row, whose.clone()].concat()));
+        }
+        write_rows(path, rows)
+    }
+
+    fn csv_header(&self) -> Vec<String> {
+        let mut header = vec![self.first_column(), "seed"];
+        header.extend(METRICS.iter().map(|metric| metric.column));
+        header.insert(VIOLATIONS_COLUMN, "did_not_hold");
         header.push("inconclusive");
-        out.write_record(cells(header)).map_err(wrong)?;
+        header.into_iter().map(str::to_owned).collect()
+    }
+
+    /// A row for each run.
+    fn csv_rows(&self) -> Vec<Vec<String>> {
+        let mut rows = Vec::new();
         for group in &self.groups {
             for run in &group.runs {
                 let mut row = vec![group.label.clone(), run.seed.clone()];
                 row.extend(
-                    METRICS.iter().map(|m| m.value(run).map_or_else(String::new, |value| format!("{value:.6}"))),
+                    METRICS
+                        .iter()
+                        .map(|metric| metric.value(run).map_or_else(String::new, |value| format!("{value:.6}"))),
                 );
-                // Scripts may read the columns by position, so this one keeps its place.
-                row.insert(8, run.broken.join(" "));
+                row.insert(VIOLATIONS_COLUMN, run.broken.join(" "));
                 row.push(why(run));
-                out.write_record(cells(&row)).map_err(wrong)?;
+                rows.push(row);
             }
         }
-        let bytes = out.into_inner().map_err(csv::IntoInnerError::into_error);
-        bytes.and_then(|bytes| crate::files::whole_file::write(path, bytes)).map_err(ReportError::io(path))
+        rows
+    }
+}
+
+/// Writes a CSV file.
+fn write_rows(path: &Path, rows: impl IntoIterator<Item = Vec<String>>) -> Result<(), ReportError> {
+    let mut out = csv::Writer::from_writer(Vec::new());
+    for row in rows {
+        out.write_record(cells(row)).map_err(|error| ReportError::csv(path, error))?;
+    }
+    let bytes = out.into_inner().map_err(csv::IntoInnerError::into_error);
+    bytes.and_then(|bytes| crate::files::whole_file::write(path, bytes)).map_err(ReportError::io(path))
+}
+
+/// The placeholders of the charts over time.
+fn over_time(drawn: &Charts) -> Html {
+    let has_charts = drawn.panels.iter().any(|panel| OVER_TIME.contains(&panel.id.as_str()));
+    html! {
+        (existing_charts(&OVER_TIME, &drawn.panels))
+        @if drawn.has_other_faults && has_charts {
+            p class="hint" { "Faults whose times differ between the seeds are not drawn." }
+        }
     }
 }
 

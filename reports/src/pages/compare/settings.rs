@@ -12,7 +12,7 @@ const NO_SETTINGS: [&str; 9] =
     ["about", "clock_offsets", "expect", "format", "found", "path", "scenario", "seed", "tribunal"];
 
 /// The value of each setting; `None` if it differs between the runs of a group.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Settings(BTreeMap<String, Option<String>>);
 
 impl Settings {

@@ -56,7 +56,7 @@ fn figures(reading: &Reading) -> Vec<Value> {
         line["isr_shrinks"] = json!(effect.isr_shrinks);
         line["sends_failed"] = json!(effect.failed);
         line["sends_unknown"] = json!(effect.unknown);
-        line["unavailable_s"] = json!(series.availability.overall.total().map(|_| effect.unavailable_s));
+        line["unavailable_s"] = json!(series.whole.sends.total().map(|_| effect.unavailable_s));
         all.push(line);
     }
     all.extend(series.recovery.rows.iter().map(|row| {
@@ -74,7 +74,7 @@ fn figures(reading: &Reading) -> Vec<Value> {
     all.extend(series.availability.windows.iter().map(|window| {
         json!({"type": "unavailable", "partition": window.partition, "start_s": window.start_s, "end_s": window.end_s})
     }));
-    all.extend(series.latency.by_bin.iter().map(|bin| {
+    all.extend(series.whole.latency.send.by_bin.iter().map(|bin| {
         let [p50, p95, p99, max] = bin.quantiles_ms;
         json!({"type": "latency", "start_s": data.bins.start_s(bin.bin), "sends": bin.count, "p50_ms": p50,
                "p95_ms": p95, "p99_ms": p99, "max_ms": max})

@@ -2,16 +2,17 @@
 
 use maud::{Html, html};
 
+use super::html::with_code;
 use crate::figures::data::Data;
 use crate::figures::series::{Series, UNAVAILABLE_AFTER_S};
 use crate::pages::charts::Panel;
-use crate::{Answer, Finding, KeyFigures, Outage, ViolationRecord};
+use crate::{Answer, Finding, KeyFigures, Outage, Scope, ViolationRecord};
 
 /// For a run whose folder has none: the figures that its operations give.
 pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
-    let (sends, longest_s) = (&series.latency.send, series.availability.longest_s);
+    let (sends, longest_s) = (&series.whole.latency.send.whole, series.availability.longest_s(&Scope::Cluster));
     (sends.count > 0).then(|| KeyFigures {
-        acknowledged: series.availability.overall.sum().acknowledged,
+        acknowledged: series.whole.sends.sum().acknowledged,
         // A run that was cut short has measured no outages.
         write_outage: (longest_s > 0.0).then(|| Outage { length_s: longest_s, ..Outage::default() }),
         send_p50_s: Some(sends.quantiles_ms[0] / 1e3),
@@ -37,7 +38,8 @@ pub(super) fn finding_of(violation: &ViolationRecord) -> Finding {
     Finding { details, ..Finding::of_violation(&violation.property, &violation.detail, &violation.chain) }
 }
 
-pub(super) fn figures(figures: &KeyFigures) -> Html {
+/// The key figures of the cluster, a topic or a group.
+pub(super) fn figures(figures: &KeyFigures, scope: &Scope) -> Html {
     let is_harm = |name: &str| match name {
         "lost" => figures.lost.is_some_and(|lost| lost > 0),
         // These figures are listed only if they are above zero.
@@ -45,8 +47,9 @@ pub(super) fn figures(figures: &KeyFigures) -> Html {
         _ => false,
     };
     html! {
-        dl id="key-figures" {
-            @for (name, value) in figures.named(&crate::Scope::Cluster) {
+        dl class="key-figures" id=[(*scope == Scope::Cluster).then_some("key-figures")] {
+            @if *scope != Scope::Cluster { @let [kind, name] = scope.columns(); div { dt { (kind) } dd { (name) } } }
+            @for (name, value) in figures.named(scope) {
                 div class=[is_harm(name).then_some("bad")] { dt { (name) } dd { (value) } }
             }
         }
@@ -68,7 +71,7 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
                         span { (time) }
                     }
                     span {
-                        (step.text)
+                        (with_code(&step.text))
                         @if let Some(line) = step.line { " " span class="hint" { "(line " (line) ")" } }
                     }
                 }
@@ -76,8 +79,8 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
         }
         @if let Some(path) = &finding.path { (super::sequence::diagram(path)) }
         @for stack in &finding.stacks { pre class="stack" { (Vec::from_iter(stack.lines()).join("\n")) } }
-        @for remedy in finding.known_bug.iter().chain(&finding.remedy) { p class="remedy" { (remedy) } }
-        @for detail in finding.details.iter().chain(&finding.acceptance) { p class="hint" { (detail) } }
+        @for remedy in finding.known_bug.iter().chain(&finding.remedy) { p class="remedy" { (with_code(remedy)) } }
+        @for detail in finding.details.iter().chain(&finding.acceptance) { p class="hint" { (with_code(detail)) } }
         @if let Some(first) = finding.properties.first() {
             p class="hint" {
                 "Violated: " (finding.properties.join(", ")) ". "

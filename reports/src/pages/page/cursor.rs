@@ -1,13 +1,15 @@
 //! Where the cursor of a run's page opens, and what it says there.
 
 use serde::Serialize;
-use tribunal_contract::SortedSet;
+use tribunal_contract::{SortedMap, SortedSet};
 
+use super::Part;
 use crate::figures::cluster::{Cluster, Detail, Millis, millis};
 use crate::figures::data::Data;
-use crate::figures::excerpts::Excerpts;
+use crate::figures::selection::Worst;
+use crate::figures::series::Series;
 use crate::figures::summary::MOST_EXACT_FAULTS;
-use crate::{Answer, Finding, PathRow, ReportError, RunFolder, ViolationRecord};
+use crate::{Answer, Finding, PathRow, Reading, ReportError, Scope, ViolationRecord};
 
 /// The page has the replicas of this many partitions, besides those that its findings name.
 const MOST_PARTITIONS: usize = 300;
@@ -39,10 +41,8 @@ impl Cursor {
     /// Reads the cluster over time, and opens the cursor at the step that decided the main finding. Without such a step it opens
     /// at the first violation, else at the first fault, else at the end. `None` for a run without nodes.
     pub(crate) fn read(
-        folder: &RunFolder,
-        data: &Data,
+        Reading { data, series, excerpts }: &Reading,
         answer: &Answer,
-        excerpts: Option<&Excerpts>,
     ) -> Result<Option<Cursor>, ReportError> {
         let findings = super::answer::findings(data, answer);
         let main_finding = findings.first().or(answer.outage.as_ref());
@@ -51,11 +51,12 @@ impl Cursor {
         let harm = main_finding.map_or("", |finding| &finding.harm);
         let partition = main_finding
             .and_then(|finding| finding.partition.clone())
-            .or_else(|| super::spacetime::partition_in(harm, data));
+            .or_else(|| super::spacetime::partition_in(harm, data))
+            .or_else(|| worst_partition(series, &Scope::Cluster).cloned());
         let named = findings.iter().filter_map(|finding| finding.partition.as_ref()).take(MOST_PARTITIONS);
-        let left_out = left_out(data, named.chain(&partition));
+        let left_out = left_out(data, series, named.chain(&partition));
         let detail = Detail { times, main_partition: partition.clone(), left_out };
-        let cluster = Cluster::read(folder, data, excerpts, &detail)?;
+        let cluster = Cluster::read(data, excerpts.as_ref(), &detail)?;
         if cluster.lanes.is_empty() {
             return Ok(None);
         }
@@ -71,12 +72,27 @@ impl Cursor {
             left_out: detail.left_out.len(),
         }))
     }
+
+    /// The names of the partitions that the reader can choose.
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = &str> {
+        self.cluster.partitions.iter().map(|partition| partition.name.as_str())
+    }
 }
 
-/// The partitions that are neither `named` nor among the most disturbed ones.
-fn left_out<'n>(data: &'n Data, named: impl Iterator<Item = &'n String>) -> SortedSet<String> {
+/// The name of the worst partition of a topic or of the cluster.
+fn worst_partition<'s>(series: &'s Series, scope: &Scope) -> Option<&'s String> {
+    let own = scope.partitions_of(&series.harms, |harm| &harm.partition);
+    Worst::of(own, 1, |harm| harm.badness()).shown.first().map(|harm| &harm.partition)
+}
+
+/// The partitions that are neither `named`, nor the worst of a topic with charts, nor among the worst of all.
+fn left_out<'n>(data: &'n Data, series: &'n Series, named: impl Iterator<Item = &'n String>) -> SortedSet<String> {
+    let mut shown = SortedSet::from_iter(named);
+    shown.extend(Part::chosen(&series.parts).into_iter().filter_map(|(scope, _)| worst_partition(series, scope)));
+    let badness = SortedMap::from_iter(series.harms.iter().map(|harm| (&harm.partition, harm.badness())));
+    // A partition of an internal topic has no badness, so it comes last.
     let all = &data.replicas.partitions;
-    let shown = SortedSet::from_iter(named.chain(data.replicas.most_disturbed(all, MOST_PARTITIONS)));
+    shown.extend(Worst::of(all, MOST_PARTITIONS, |partition| badness.get(partition).copied()).shown);
     all.iter().filter(|partition| !shown.contains(partition)).cloned().collect()
 }
 

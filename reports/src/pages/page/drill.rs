@@ -7,7 +7,6 @@ use maud::{Html, html};
 use super::html::{joined, paragraphs};
 use super::{Section, page_of_charts};
 use crate::figures::data::Data;
-use crate::figures::series::Latency;
 use crate::pages::charts::thumbnail;
 use crate::pages::overview::Overview;
 use crate::{ReportError, RunFolder};
@@ -86,8 +85,7 @@ impl<'p> DrillPage<'p> {
         let path = self.folder.join(run);
         let folder = RunFolder::open(&path)?;
         let data = Data::read(&folder)?;
-        let plot =
-            thumbnail(&data, &Latency::of(&data)).map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
+        let plot = thumbnail(&data).map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
         let cell = |column: &str, text: &str, is_bad: bool| {
             html! { td class=(if is_bad { "n bad" } else { "n" }) data-column=(column) { (text) } }
         };

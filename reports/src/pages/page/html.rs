@@ -23,7 +23,25 @@ pub(crate) fn command(id: &str, text: &str) -> Html {
 
 /// A paragraph of a class for each text.
 pub(crate) fn paragraphs(class: &str, texts: &[String]) -> Html {
-    html! { @for text in texts { p class=(class) { (text) } } }
+    html! { @for text in texts { p class=(class) { (with_code(text)) } } }
+}
+
+/// A sentence whose words between backticks are code.
+pub(crate) fn with_code(text: &str) -> Html {
+    let has_pairs = text.matches('`').count().is_multiple_of(2);
+    if !has_pairs {
+        return html! { (text) };
+    }
+    html! {
+        @for (nth, part) in text.split('`').enumerate() {
+            @if nth % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
+/// Says that a table has only the worst of its rows, and which CSV file has all. `note` says of how many, or is empty.
+pub(crate) fn only_the_worst(note: &str, file: &str) -> Html {
+    html! { @if !note.is_empty() { p class="hint" { "These are " (note) ". csv/" (file) " has all." } } }
 }
 
 /// A body that shows only its summary until it is opened.
@@ -42,7 +60,7 @@ pub(crate) fn joined(parts: impl IntoIterator<Item = Html>, separator: &Html) ->
 }
 
 /// A table. Columns whose header begins with `#` hold numbers.
-pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> Html {
+pub(crate) fn table<C: maud::ToHtml>(header: &[&str], rows: &[Vec<C>]) -> Html {
     let class = |column: usize| header.get(column).is_some_and(|name| name.starts_with('#')).then_some("n");
     html! {
         div class="wide" { table {
@@ -78,6 +96,7 @@ mod tests {
     fn text_of_a_run_cannot_break_out_of_the_page() {
         let command = command("a\"b", "<a title=\"x\">&").into_string();
         assert!(command.contains("<code id=\"a&quot;b\">&lt;a title=&quot;x&quot;&gt;&amp;</code>"), "{command}");
-        assert!(table(&["a"], &[vec!["<b>".into()]]).into_string().contains("<td>&lt;b&gt;</td>"));
+        assert!(table(&["a"], &[vec!["<b>"]]).into_string().contains("<td>&lt;b&gt;</td>"));
+        assert_eq!(with_code("set `<a>` here").into_string(), "set <code>&lt;a&gt;</code> here");
     }
 }

@@ -9,19 +9,22 @@ mod cycle;
 mod drill;
 mod html;
 mod hunt;
+mod latency;
 mod output;
 mod overview;
 mod run;
+mod scoped;
 mod sequence;
 mod spacetime;
 mod steps;
 mod timeline;
+mod topics;
 
 use maud::json::Json;
 use maud::{DOCTYPE, Html, html};
 use serde::Serialize;
 
-use crate::pages::charts::{Overlay, Panel, Scene};
+use crate::pages::charts::{Panel, Scene};
 
 pub(crate) use cursor::Cursor;
 pub use drill::DrillPage;
@@ -29,9 +32,10 @@ pub(crate) use html::{folded, paragraphs, table};
 pub use hunt::write_interrupted_hunt_page;
 pub use hunt::{hunt_file, write_hunt_page};
 pub(crate) use run::RunPage;
+pub(crate) use scoped::{Part, scoped};
 
 const CSS: &str = include_str!("../../../assets/page/page.css");
-const SCRIPTS: [&str; 8] = [
+const SCRIPTS: [&str; 10] = [
     include_str!("../../../assets/page/chart.js"),
     include_str!("../../../assets/page/timeline.js"),
     include_str!("../../../assets/page/spacetime.js"),
@@ -39,6 +43,8 @@ const SCRIPTS: [&str; 8] = [
     include_str!("../../../assets/page/cluster.js"),
     include_str!("../../../assets/page/lanes.js"),
     include_str!("../../../assets/page/link.js"),
+    include_str!("../../../assets/page/save.js"),
+    include_str!("../../../assets/page/scopes.js"),
     include_str!("../../../assets/page/page.js"),
 ];
 
@@ -50,10 +56,15 @@ struct PageData<'d> {
     to: f64,
     panels: &'d [Panel],
     scene: &'d Scene,
-    overlay: &'d Overlay,
     timeline: timeline::Timeline,
     spacetime: spacetime::SpaceTime,
     cluster: Option<Cursor>,
+    /// The topics and groups that the reader can choose in place of the cluster.
+    #[serde(skip)]
+    parts: &'d [Part],
+    /// The chart of the offsets of each partition that the reader can choose, after the partition's name.
+    #[serde(skip)]
+    offsets: &'d [(String, Panel)],
 }
 
 /// A section of a page: its anchor, its title and its contents.
@@ -85,6 +96,7 @@ fn document(title: &str, head: &Html, sections: &[Section], data: &PageData<'_>)
             }
             body {
                 nav aria-label="sections" { ul {
+                    @if !data.parts.is_empty() { li { (scoped::control(data.parts)) } }
                     @for section in &sections { li { a href={ "#" (section.id) } { (section.title) } } }
                     li class="last" { button id="theme" type="button" title="light or dark" { "dark" } }
                 } }
@@ -93,6 +105,11 @@ fn document(title: &str, head: &Html, sections: &[Section], data: &PageData<'_>)
                     @for section in &sections { section id=(section.id) { h2 { (section.title) } (section.body) } }
                 }
                 script type="application/json" id="data" { (Json(data)) }
+                // The script reads each of these only when it is chosen, so that a large page opens quickly.
+                @for part in data.parts { script type="application/json" data-part=(part.scope.to_string()) { (Json(part)) } }
+                @for (partition, panel) in data.offsets {
+                    script type="application/json" data-offsets-of=(partition) { (Json(panel)) }
+                }
                 script { @for script in SCRIPTS { "\n" (Html::from_already_escaped_const(script)) } }
             }
         }
@@ -111,18 +128,18 @@ pub(crate) fn existing_charts(ids: &[&str], panels: &[Panel]) -> Html {
     charts(&Vec::from_iter(ids.iter().copied().filter(|id| panels.iter().any(|panel| panel.id == *id))))
 }
 
-/// A page whose data is charts only.
+/// A page whose data is charts only. With a `scene`, it also has the charts of those topics and groups.
 pub(crate) fn page_of_charts(
     title: &str,
     head: &Html,
     sections: &[Section],
     panels: &[Panel],
-    marks: Option<(&Scene, &Overlay)>,
+    scene: Option<(&Scene, &[Part])>,
 ) -> String {
-    let none = (Scene::default(), Overlay::default());
-    let (scene, overlay) = marks.unwrap_or((&none.0, &none.1));
+    let no_scene = Scene::default();
+    let (scene, parts) = scene.unwrap_or((&no_scene, &[]));
     let to = panels.iter().find(|panel| panel.timed).map_or(1.0, |panel| panel.x.to);
     let (timeline, spacetime) = Default::default();
-    let data = PageData { from: 0.0, to, panels, scene, overlay, timeline, spacetime, cluster: None };
+    let data = PageData { from: 0.0, to, panels, scene, timeline, spacetime, cluster: None, parts, offsets: &[] };
     document(title, head, sections, &data)
 }

@@ -3,17 +3,17 @@
 use maud::{Html, html};
 use tribunal_contract::{SortedSet, StableSort};
 
-use super::html::{command, folded, milliseconds, table};
+use super::html::{command, folded, milliseconds, table, with_code};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
-use super::{Cursor, PageData, Section, answer, charts, cycle, document, existing_charts};
+use super::{Cursor, PageData, Part, Section, answer, charts, cycle, document, existing_charts, scoped, topics};
 use crate::figures::data::Data;
-use crate::figures::operations::Outcome;
-use crate::figures::series::{Distribution, QUANTILE_NAMES, Series};
+use crate::figures::operations::{Kind, Outcome};
+use crate::figures::series::{Series, Sums};
 use crate::files::steps::Steps;
-use crate::pages::charts::{Overlay, Panel, SHARE_CHARTS, Scene};
+use crate::pages::charts::{Panel, SHARE_CHARTS, Scene, View, offsets};
 use crate::words::{count, kind_of_note, shown_note, thousands};
-use crate::{Answer, OutputLine, PropertyRecord, Reading, ViolationRecord};
+use crate::{Answer, OutputLine, PropertyRecord, Reading, ReportError, ViolationRecord};
 
 /// Further notes, and longer tables of faults, are folded.
 const MOST_NOTES: usize = 3;
@@ -27,87 +27,120 @@ pub(crate) struct RunPage<'r> {
     pub(crate) output: &'r [OutputLine],
     /// Empty unless the run is a counterexample.
     pub(crate) steps: &'r Steps,
-    pub(crate) cursor: Option<Cursor>,
-    pub(crate) panels: &'r [Panel],
+    /// The charts of the cluster.
+    pub(crate) panels: Vec<Panel>,
     pub(crate) scene: &'r Scene,
 }
 
 impl RunPage<'_> {
     /// The text of the page.
-    pub(crate) fn render(self) -> String {
-        let RunPage { reading: Reading { data, series, excerpts }, mut answer, output, steps, cursor, panels, scene } =
-            self;
-        answer.findings = answer::findings(data, &answer);
-        // A counterexample has an order of steps, but its times mean nothing.
-        let is_timed = steps.steps.is_empty();
-        let panels = if is_timed { panels } else { &[] };
-        answer.findings.iter_mut().filter(|_| !is_timed).for_each(|finding| finding.steps.clear());
-        answer.figures =
-            answer.figures.or(answer.figures_so_far.take()).or_else(|| answer::figures_of(series).filter(|_| is_timed));
-        let main = answer::main_chart(data, &answer, panels);
-        // The main chart moves to the top from its section.
-        let others =
-            Vec::from_iter(panels.iter().filter(|panel| main.as_ref().is_none_or(|main| main.id != panel.id)).cloned());
-        let panels =
-            &Vec::from_iter(others.into_iter().chain(main.map(|panel| Panel { id: "main".to_owned(), ..panel })));
-        let spacetime = excerpts.as_ref().map(|excerpts| SpaceTime::of(data, series, excerpts)).unwrap_or_default();
-        let mut sections = vec![
-            Section { id: "latency", title: "Latency", body: latency(series) },
-            Section { id: "availability", title: "Availability", body: super::availability::section(data, series) },
-            Section { id: "partitions", title: "Partitions", body: partitions(panels) },
-            Section { id: "operations", title: "Operations", body: operations(series) },
-            Section {
-                id: "spacetime",
-                title: "Space-time",
-                body: if excerpts.is_none() { Html::default() } else { space_time(data) },
-            },
-            Section { id: "faults", title: "Faults", body: faults(data, series) },
-            Section { id: "reached", title: "Reached", body: reached(data) },
-            Section {
-                id: "disks",
-                title: "Disks and links",
-                body: existing_charts(&["syncs", "sync-queue", "links"], panels),
-            },
-            Section { id: "plan", title: "Plan", body: plan(data) },
-        ];
-        if !is_timed {
-            sections.retain(|section| ["reached", "plan"].contains(&section.id));
-            sections.splice(0..0, super::steps::sections(steps));
-        }
-        if !answer.nodes.is_empty() {
-            sections.insert(2, Section { id: "topology", title: "Topology", body: topology(&answer.nodes) });
-        }
-        if !data.conditions.objectives.is_empty() {
-            sections.insert(0, Section { id: "objectives", title: "Objectives", body: objectives(data) });
-        }
-        if !output.is_empty() {
-            sections.insert(
-                0,
-                Section { id: "output", title: "Output", body: super::output::section(data, &answer, output) },
-            );
-        }
+    pub(crate) fn render(mut self) -> Result<String, ReportError> {
+        let Reading { data, series, excerpts } = self.reading;
+        let cursor = Cursor::read(self.reading, &self.answer)?.filter(|_| self.is_timed());
+        self.complete_answer();
+        self.choose_panels();
+        let chosen =
+            if series.has_distinct_parts() && self.is_timed() { Part::chosen(&series.parts) } else { Vec::new() };
+        let sums = Vec::from_iter(chosen.iter().map(|(scope, _)| series.sums_of(data, scope)));
+        let views = Vec::from_iter([&series.whole].into_iter().chain(&sums).map(|sums| View { data, series, sums }));
+        let parts =
+            Vec::from_iter(views[1..].iter().zip(chosen).map(|(view, (_, of_its_kind))| part(*view, of_its_kind)));
+        let partitions = cursor.iter().flat_map(Cursor::partitions);
         let json = PageData {
             from: 0.0,
             to: data.run.end_s.max(0.05),
-            panels,
-            scene,
-            overlay: &Overlay::default(),
+            panels: &self.panels,
+            scene: self.scene,
             timeline: Timeline::of(data),
-            spacetime,
-            cluster: cursor.filter(|_| is_timed),
+            spacetime: excerpts.as_ref().map(|excerpts| SpaceTime::of(data, series, excerpts)).unwrap_or_default(),
+            parts: &parts,
+            offsets: &Vec::from_iter(partitions.map(|partition| (partition.to_owned(), offsets(data, partition)))),
+            cluster: cursor,
         };
-        let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
-        document(&title, &head(data, &answer, steps, json.cluster.is_some()), &sections, &json)
+        let title = format!("{} {}: {}", data.verdict.scenario, data.origin(), data.verdict.verdict);
+        let head = head(&views, &self.answer, self.steps, json.cluster.is_some());
+        Ok(document(&title, &head, &self.sections(&views, &parts), &json))
+    }
+
+    /// Whether the times of the run mean anything. A counterexample has only an order of steps.
+    fn is_timed(&self) -> bool {
+        self.steps.steps.is_empty()
+    }
+
+    /// Gives the answer the findings and figures that its folder lacks.
+    fn complete_answer(&mut self) {
+        let Reading { data, series, .. } = self.reading;
+        self.answer.findings = answer::findings(data, &self.answer);
+        self.answer.figures = series.key_figures.clone();
+        if self.is_timed() {
+            self.answer.figures = self.answer.figures.take().or_else(|| answer::figures_of(series));
+        } else {
+            self.answer.findings.iter_mut().for_each(|finding| finding.steps.clear());
+        }
+    }
+
+    /// Moves the chart that matters most to the top of the page. A counterexample has no charts.
+    fn choose_panels(&mut self) {
+        if !self.is_timed() {
+            self.panels.clear();
+        } else if let Some(main) = answer::main_chart(&self.reading.data, &self.answer, &self.panels) {
+            self.panels.retain(|panel| panel.id != main.id);
+            self.panels.push(Panel { id: "main".to_owned(), ..main });
+        }
+    }
+
+    /// The sections. `views` are those of the cluster and of the `parts`.
+    fn sections(&self, views: &[View<'_>], parts: &[Part]) -> Vec<Section> {
+        let Reading { data, series, excerpts } = self.reading;
+        let mut sections = Vec::new();
+        let mut add = |id, title, body| sections.push(Section { id, title, body });
+        let by_scope = |piece: fn(View<'_>) -> Html| scoped(views.iter().map(|view| (view.scope(), piece(*view))));
+        if !self.output.is_empty() {
+            add("output", "Output", super::output::section(data, &self.answer, self.output));
+        }
+        add("objectives", "Objectives", objectives(data));
+        if self.is_timed() {
+            add("topics", "Topics", html! { (topics::parts(series, parts)) (by_scope(topics::partitions)) });
+            add("latency", "Latency", by_scope(super::latency::section));
+            add("availability", "Availability", by_scope(super::availability::section));
+            add("topology", "Topology", topology(&self.answer.nodes));
+            add("partitions", "Partitions", partitions(&by_scope(replica_charts), &self.panels));
+            add(
+                "consumers",
+                "Consumers",
+                html! { (by_scope(consumer_charts)) (existing_charts(&SHARE_CHARTS, &self.panels)) },
+            );
+            add("operations", "Operations", operations(&by_scope(operation_tables)));
+            add("spacetime", "Space-time", if excerpts.is_some() { space_time(data) } else { Html::default() });
+            add("faults", "Faults", faults(data, series));
+        } else {
+            super::steps::sections(self.steps).into_iter().for_each(|Section { id, title, body }| add(id, title, body));
+        }
+        add("reached", "Reached", reached(data));
+        add("disks", "Disks and links", existing_charts(&["syncs", "sync-queue", "links"], &self.panels));
+        add("plan", "Plan", plan(data));
+        sections
     }
 }
 
-/// What has decided the course of the run.
-fn origin(data: &Data) -> String {
-    if data.is_simulated() { format!("seed {}", data.verdict.seed) } else { "in real time".to_owned() }
+/// The charts of a topic or a group. `of_its_kind` is the number of the run's topics, or else of its groups.
+fn part(view: View<'_>, of_its_kind: usize) -> Part {
+    let mut panels = view.panels();
+    let main_id = if view.scope().is_group() { "lag" } else { "latency" };
+    if let Some(main) = panels.iter_mut().find(|panel| panel.id == main_id) {
+        "main".clone_into(&mut main.id);
+    }
+    let partition = view.worst_partitions(1).shown.first().map(|harm| harm.partition.clone());
+    Part { scope: view.scope().clone(), panels, scene: Scene::of_run(view.data, view.scope()), partition, of_its_kind }
 }
 
 /// The verdict, its reason, and the command that repeats the run.
-fn head(data: &Data, answer: &Answer, steps: &Steps, has_cursor: bool) -> Html {
+fn head(views: &[View<'_>], answer: &Answer, steps: &Steps, has_cursor: bool) -> Html {
+    let data = views[0].data;
+    let key_figures = |view: &View<'_>| {
+        let own = answer.figures.as_ref().and_then(|figures| figures.of(view.scope()));
+        own.map(|own| answer::figures(&own, view.scope())).unwrap_or_default()
+    };
     let verdict = &data.verdict;
     let (word, class) = match verdict.verdict.as_str() {
         "held" => ("PASS", "badge"),
@@ -122,8 +155,11 @@ fn head(data: &Data, answer: &Answer, steps: &Steps, has_cursor: bool) -> Html {
             "held" | "violated" => {},
             other => p { (other) ": the other trace is " (verdict.other_hash.as_deref().unwrap_or("unknown")) "." },
         }
-        @if let Some(first) = answer.findings.first() { p id="harm" { (first.harm) } }
-        @if let Some(figures) = &answer.figures { (answer::figures(figures)) }
+        @if let Some(first) = answer.findings.first() { p id="harm" { (with_code(&first.harm)) } }
+        (scoped(views.iter().map(|view| (view.scope(), key_figures(view)))))
+        @if let ("held", Some(sentence)) = (verdict.verdict.as_str(), answer.unjudged_availability()) {
+            p class="hint" { (sentence) }
+        }
         (super::steps::faults(steps))
         @if has_cursor {
             div id="lanes-place" {}
@@ -131,7 +167,7 @@ fn head(data: &Data, answer: &Answer, steps: &Steps, has_cursor: bool) -> Html {
         } @else {
             (stories(data, answer))
         }
-        (charts(if answer.reruns.is_empty() { &["main"] } else { &["reruns", "main"] }))
+        (scoped(views.iter().map(|view| (view.scope(), charts(&["reruns", "main"])))))
         (notes(summaries.chain(answer.cautions.iter().chain(&verdict.notes).cloned())))
         p class="facts" { (facts(data, steps).join(" · ")) }
         @if !data.run.about.is_empty() { p id="about" { (data.run.about) } }
@@ -157,7 +193,7 @@ fn facts(data: &Data, steps: &Steps) -> Vec<String> {
     }
     let length = format!("{:.1} s{}", verdict.simulated_s, if data.is_simulated() { " simulated" } else { "" });
     let operations = count(verdict.operations, "operation");
-    let mut facts = vec![origin(data), length, operations, faults, format!("trace {}", verdict.trace_hash)];
+    let mut facts = vec![data.origin(), length, operations, faults, format!("trace {}", verdict.trace_hash)];
     if !verdict.bugs.is_empty() {
         facts.push(format!("planted: {}", verdict.bugs.join(", ")));
     }
@@ -191,7 +227,7 @@ fn notes(all: impl Iterator<Item = String>) -> Html {
         list.push(note);
     }
     let paragraphs = |notes: &[String]| {
-        html! { @for note in notes { p class="note" { strong { "Note" } ": " (shown_note(note)) "." } } }
+        html! { @for note in notes { p class="note" { strong { "Note" } ": " (with_code(&shown_note(note))) "." } } }
     };
     html! {
         (paragraphs(&shown))
@@ -220,6 +256,9 @@ pub(super) fn chip(name: &str, is_reached: bool) -> Html {
 
 fn topology(nodes: &[crate::NodePlacement]) -> Html {
     const LISTED: usize = 12;
+    if nodes.is_empty() {
+        return Html::default();
+    }
     let mut rows = Vec::from_iter(nodes.iter().map(|node| {
         let topics = node.replicas.iter().map(|(topic, partitions)| match partitions.len() {
             ..=LISTED => format!("{topic}: {}", Vec::from_iter(partitions.iter().map(i32::to_string)).join(", ")),
@@ -267,6 +306,9 @@ fn timeouts(data: &Data) -> Html {
 
 fn objectives(data: &Data) -> Html {
     let all = &data.conditions.objectives;
+    if all.is_empty() {
+        return Html::default();
+    }
     let row = |one: &crate::ObjectiveRecord| {
         let shown = |value: f64| format!("{value} {}", one.unit);
         vec![one.name.clone(), one.measured.map_or("–".to_owned(), shown), shown(one.allowed), one.result().to_owned()]
@@ -312,70 +354,58 @@ fn tolerated(title: &str, violations: &[ViolationRecord]) -> Html {
     }
 }
 
-fn latency(series: &Series) -> Html {
-    let row = |name: String, distribution: &Distribution| {
-        let mut row = vec![name, thousands(distribution.count), milliseconds(distribution.mean_ms)];
-        row.extend(distribution.quantiles_ms.map(milliseconds));
-        row
-    };
-    let latency = &series.latency;
-    let mut rows = vec![row("send".into(), &latency.send), row("delivery".into(), &latency.delivery)];
-    if latency.by_client.len() > 1 {
-        rows.extend(latency.by_client.iter().map(|(client, of)| row(format!("send, {client}"), of)));
-    }
-    rows.retain(|row| row[1] != "0");
-    if rows.is_empty() && latency.raw.is_empty() {
-        return Html::default();
-    }
-    let names: Vec<String> = QUANTILE_NAMES.iter().map(|name| format!("#{name}")).collect();
-    let mut header = vec!["operation", "#count", "#mean"];
-    header.extend(names.iter().map(String::as_str));
-    html! {
-        p class="hint" {
-            "A send is measured from when it was due to its outcome, a delivery from then to when a group or consumer "
-            "first had the record. Drag to zoom, double-click for all; with a chart focused, + − ← → 0."
-        }
-        (table(&header, &rows))
-        (charts(&["latency", "quantiles", "distribution"]))
-    }
+/// The placeholders of the charts of leaders and ISRs. Empty without partitions.
+fn replica_charts(view: View<'_>) -> Html {
+    let has_partitions = !view.series.health.of_scope(view.scope()).is_empty();
+    charts(if has_partitions { &["replication", "broker-leaders", "isr", "leaders"] } else { &[] })
 }
 
-fn partitions(panels: &[Panel]) -> Html {
-    let of_partitions = ["leaders", "isr", "offsets-", "owners", "group-lag", "lag", "internal-", SHARE_CHARTS[0]];
-    if !panels.iter().any(|panel| of_partitions.iter().any(|id| panel.id.starts_with(id))) {
-        return Html::default();
-    }
+/// The section with those `replica_charts`, the offsets of the chosen partition, and the internal topics.
+fn partitions(replica_charts: &Html, panels: &[Panel]) -> Html {
     let has = |id: &str| panels.iter().any(|panel| panel.id == id);
-    let internal = html! { (charts(&["internal-leaders", "internal-isr"])) div data-internal-offsets {} };
     html! {
-        (charts(&["leaders", "isr"]))
-        div data-offsets {}
-        (charts(&["owners", "group-lag", "lag"]))
-        @if has(SHARE_CHARTS[0]) { (charts(&SHARE_CHARTS)) }
-        @if has("internal-leaders") { (folded("Internal topics", &internal)) }
+        @if has("isr") { (replica_charts) div data-offsets {} }
+        @if has("internal-isr") { (folded("Internal topics", &charts(&["internal-leaders", "internal-isr"]))) }
     }
 }
 
-fn operations(series: &Series) -> Html {
-    let rows = series.rate.totals.iter().map(|((kind, outcome), count)| {
+/// The placeholders of the charts of lag and owners. Empty without readers.
+fn consumer_charts(view: View<'_>) -> Html {
+    let owners = &view.series.groups.owners;
+    let has_owners = owners.iter().any(|owned| view.scope().has_reading(Some(&owned.group), &owned.partition));
+    charts(if has_owners || !view.sums.lags.is_empty() { &["lag", "group-lag", "owners"] } else { &[] })
+}
+
+/// The counts of records and errors, and the placeholder of the chart of rates. Empty without operations.
+fn operation_tables(View { sums: Sums { rate, latency, .. }, .. }: View<'_>) -> Html {
+    if rate.totals.is_empty() {
+        return Html::default();
+    }
+    let mut rows = Vec::new();
+    // Polls also return the prober's records, so the deliveries stand for them.
+    for ((kind, outcome), count) in rate.totals.iter().filter(|((kind, _), _)| *kind != Kind::Poll) {
         let meaning = match outcome {
             Outcome::Ok => "done",
             Outcome::Info => "outcome unknown",
             Outcome::Fail => "definitely not done",
         };
-        vec![kind.clone(), format!("{}: {meaning}", outcome.name()), thousands(*count)]
-    });
-    let rows: Vec<Vec<String>> = rows.collect();
-    if rows.is_empty() {
-        return Html::default();
+        rows.push(vec![kind.name().to_owned(), format!("{}: {meaning}", outcome.name()), thousands(*count)]);
     }
-    let errors = series.rate.errors.iter().map(|(error, count)| vec![error.clone(), thousands(*count)]);
-    let errors: Vec<Vec<String>> = errors.collect();
+    if latency.delivery.whole.count > 0 {
+        let meaning = "ok: first poll of an acknowledged record by a reader";
+        rows.push(vec!["poll".to_owned(), meaning.to_owned(), thousands(latency.delivery.whole.count)]);
+    }
+    let errors = Vec::from_iter(rate.errors.iter().map(|(error, count)| vec![error.clone(), thousands(*count)]));
     html! {
         (table(&["operation", "outcome", "#records"], &rows))
         @if !errors.is_empty() { (table(&["error", "#operations"], &errors)) }
-        div id="operations-place" {}
+        (charts(&["rate"]))
     }
+}
+
+/// The section with those `operation_tables` and the timeline.
+fn operations(operation_tables: &Html) -> Html {
+    html! { @if !operation_tables.clone().into_string().is_empty() { (operation_tables) div id="operations-place" {} } }
 }
 
 fn space_time(data: &Data) -> Html {
@@ -420,7 +450,7 @@ fn faults(data: &Data, series: &Series) -> Html {
         }
         vec![
             format!("{:.3} s", fault.began_s),
-            fault.kind.clone(),
+            fault.written_title(),
             fault.whom(),
             lasted,
             did.join(" · "),
@@ -428,7 +458,8 @@ fn faults(data: &Data, series: &Series) -> Html {
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
-    let all = table(&["#at", "fault", "to", "#lasted", "meanwhile, with internal topics", "as written"], &rows);
+    let all =
+        table(&["#at", "fault", "to", "#lasted", "meanwhile, in all topics and internal ones", "as written"], &rows);
     if rows.len() > MOST_FAULTS { folded(&count(rows.len() as u64, "fault"), &all) } else { all }
 }
 

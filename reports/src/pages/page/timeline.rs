@@ -6,10 +6,17 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use crate::Role;
 use crate::figures::data::Data;
 use crate::figures::operations::{Kind, Numbered, Operation};
+use crate::figures::selection::Worst;
+use crate::words::count;
+
+/// The number of clients with a row.
+const MOST_CLIENTS: usize = 12;
 
 /// The timeline.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Timeline {
+    /// What it leaves out.
+    note: String,
     clients: Vec<String>,
     kinds: Vec<&'static str>,
     partitions: Numbered,
@@ -23,7 +30,15 @@ type Line = (usize, u8, u8, i64, i64, i64, i64, u32);
 impl Timeline {
     pub(super) fn of(data: &Data) -> Timeline {
         let labels = &data.totals.labels;
-        let shown = data.totals.longest.kept();
+        let mut shown = data.totals.longest.kept();
+        let is_thinned = shown.len() < data.totals.longest.count();
+        let slowest = slowest_clients(&shown);
+        shown.retain(|op| slowest.shown.contains(&op.client));
+        let mut notes = vec![slowest.note("clients")];
+        if is_thinned {
+            notes.push(format!("the longest of {}", count(data.totals.longest.count() as u64, "operation")));
+        }
+        notes.retain(|note| !note.is_empty());
         let clients = clients_in_order(&shown, data);
         let rows = SortedMap::from_iter(clients.iter().copied().zip(0..));
         let mut partitions = Numbered::default();
@@ -44,12 +59,23 @@ impl Timeline {
             ));
         }
         Timeline {
+            note: notes.join(" · "),
             clients: clients.iter().map(|client| labels.clients.name(*client).to_owned()).collect(),
             kinds: Kind::ALL.map(Kind::name).into(),
             partitions,
             operations,
         }
     }
+}
+
+/// The numbers of the clients that have the longest of these operations.
+fn slowest_clients(operations: &[Operation]) -> Worst<u32> {
+    let mut longest_ms = SortedMap::<u32, u64>::new();
+    for op in operations {
+        let longest = longest_ms.entry(op.client).or_default();
+        *longest = (*longest).max((op.took_s() * 1e3) as u64);
+    }
+    Worst::of(longest_ms, MOST_CLIENTS, |(_, longest)| *longest).map(|(client, _)| client)
 }
 
 /// The numbers of the clients of these operations: producers first, and then by name.

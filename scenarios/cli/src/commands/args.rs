@@ -145,6 +145,12 @@ fn parse_until(text: &str) -> Result<Until, String> {
     }
 }
 
+/// A time since the workload's zero. A number without a unit is in seconds, as on the axes of charts.
+fn parse_time(text: &str) -> Result<Span, String> {
+    let has_no_unit = text.parse::<f64>().is_ok();
+    parse_span(&if has_no_unit { format!("{text}s") } else { text.to_owned() }).map_err(|why| why.to_string())
+}
+
 fn parse_log(text: &str) -> Result<LoggedBroker, String> {
     let (who, level) = text.split_once('=').map_or((text, None), |(who, level)| (who, Some(level)));
     if let Some(level) = level.filter(|level| *level != "trace") {
@@ -264,12 +270,13 @@ pub(crate) struct ValidateArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("place").multiple(true))]
 pub(crate) struct ReportArgs {
     /// A run's folder; a hunt's hunt.json, or its folder; with --compare, several runs, folders of runs, or scenario files
     #[arg(default_value = LATEST_RUN)]
     pub(crate) runs: Vec<PathBuf>,
     /// Put the runs side by side on one page
-    #[arg(long, requires = "runs")]
+    #[arg(long, requires = "runs", group = "place")]
     pub(crate) compare: bool,
     /// These seeds of each compared scenario file, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, requires = "compare")]
@@ -277,11 +284,23 @@ pub(crate) struct ReportArgs {
     /// This seed only of each compared scenario file
     #[arg(long, value_name = "S", value_parser = parse_one_seed, requires = "compare", conflicts_with = "seeds")]
     pub(crate) seed: Option<Seeds>,
+    /// Only save the charts of this topic, and print its figures
+    #[arg(long, value_name = "NAME", group = "place", conflicts_with = "compare", help_heading = "Saved charts")]
+    pub(crate) topic: Option<String>,
+    /// Only save the charts of this consumer group, and print its figures
+    #[arg(long, value_name = "NAME", group = "place", conflicts_with_all = ["compare", "topic"], help_heading = "Saved charts")]
+    pub(crate) group: Option<String>,
+    /// Only save the charts, from this time of the run on, such as 15s
+    #[arg(long, value_name = "T", value_parser = parse_time, group = "place", conflicts_with = "compare", help_heading = "Saved charts")]
+    pub(crate) from: Option<Span>,
+    /// Only save the charts, up to this time of the run
+    #[arg(long, value_name = "T", value_parser = parse_time, group = "place", conflicts_with = "compare", help_heading = "Saved charts")]
+    pub(crate) to: Option<Span>,
     /// Also write plots as PNG, beside the SVG
     #[arg(long, help_heading = "Output")]
     pub(crate) png: bool,
-    /// Folder for the comparison [default: target/tribunal/compare]
-    #[arg(long, value_name = "DIR", requires = "compare", help_heading = "Output")]
+    /// Folder for the comparison [default: target/tribunal/compare], or for saved charts [default: a new one in the run's folder]
+    #[arg(long, value_name = "DIR", requires = "place", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,

@@ -69,7 +69,7 @@ pub(crate) enum Command {
     New(NewArgs),
     /// Writes a starter scenario and a CI file into your repository; overwrites nothing
     Init(InitArgs),
-    /// Regenerates the report of a run or a hunt, or compares runs
+    /// Regenerates the report of a run or a hunt, saves a topic's charts, or compares runs
     Report(ReportArgs),
     /// Converts a run for other tools
     Export(ExportArgs),

@@ -21,6 +21,8 @@ use super::{Exit, json, print, progress, recording, select, terminal, worlds};
 
 /// More different settings are only on the page.
 const SHOWN_SETTINGS: usize = 8;
+/// The number of topics with a table in the terminal, and that of consumer groups.
+const SHOWN_PARTS: usize = 3;
 
 /// What to compare, and where to.
 pub(super) struct Request<'r> {
@@ -220,13 +222,34 @@ fn settings(comparison: &Comparison) -> String {
     shown.chain(more.map(|more| line_of(format!("  and {more} more, on the page")))).collect()
 }
 
-/// A table with a line for each group.
+/// A table with a line for each side, and then one for each of the worst topics and consumer groups.
 pub(super) fn figures(comparison: &Comparison) -> String {
     let mut text = String::new();
     let seeds = comparison.groups.first().map_or(0, |group| group.runs.len());
     if seeds > 1 && comparison.groups.iter().all(|group| group.runs.len() == seeds) {
         text += &format!("  median (range) of {seeds} seeds\n");
     }
+    text += &table(comparison);
+    let parts = comparison.parts();
+    for same_kind in parts.chunk_by(|a, b| a.scope.is_group() == b.scope.is_group()) {
+        for part in same_kind.iter().take(SHOWN_PARTS) {
+            text += &line_of(format!("  {}:", part.scope));
+            text += &table(part);
+        }
+        if same_kind.len() > SHOWN_PARTS {
+            let [kind, _] = same_kind[0].scope.columns();
+            text += &format!(
+                "  these are the worst {SHOWN_PARTS} of {} {kind}s; compare_parts.csv has all\n",
+                same_kind.len()
+            );
+        }
+    }
+    text
+}
+
+/// The key figures of each side.
+fn table(comparison: &Comparison) -> String {
+    let mut text = String::new();
     let rows = comparison.rows(true);
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..rows[0].len()).map(width).collect();

@@ -3,13 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use tribunal_contract::Span;
 use tribunal_reports::program_hunt::ProgramHunt;
-use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file, write_hunt_page, write_report};
+use tribunal_reports::{
+    Excerpt, ExcerptError, Format, ReportError, ReportOptions, RunFolder, Scope, hunt_file, write_hunt_page,
+    write_report,
+};
 
 use super::all_files::{self, Unrepeated};
 use super::args::{ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
-use super::output::print_line;
-use super::wrong::{complain, say_error};
+use super::output::{note, print_line};
+use super::wrong::{Wrong, complain, say_error};
 use super::{Exit, comparison, json, recording};
 
 /// A written file, as JSON.
@@ -37,6 +41,10 @@ pub(super) fn report(args: &ReportArgs) -> Exit {
         Ok(runs) => runs,
         Err(exit) => return exit,
     };
+    let excerpt = excerpt_of(args);
+    if excerpt != Excerpt::default() {
+        return save_charts(&excerpt, &runs, args);
+    }
     for run in &runs {
         let page = ProgramHunt::read(run).map(|record| record?.write_page(run));
         let written = match (page, hunt_file(run)) {
@@ -55,6 +63,47 @@ pub(super) fn report(args: &ReportArgs) -> Exit {
     }
     Exit::AllHeld
 }
+
+/// The part of a run that the options choose.
+fn excerpt_of(args: &ReportArgs) -> Excerpt {
+    let scope = args.topic.clone().map(Scope::Topic).or(args.group.clone().map(Scope::Group));
+    let [from_s, to_s] = [args.from, args.to].map(|time| time.map(Span::as_secs_f64));
+    Excerpt { scope: scope.unwrap_or_default(), from_s, to_s }
+}
+
+/// Saves the charts of a part of each run, and prints the figures of its topic or group.
+fn save_charts(excerpt: &Excerpt, runs: &[PathBuf], args: &ReportArgs) -> Exit {
+    if runs.len() > 1 && args.out.is_some() {
+        return complain(&Wrong::usage(OneFolderForSeveralRuns), args.output);
+    }
+    for run in runs {
+        let folder = RunFolder::open(run).map_err(ExcerptError::from);
+        let options = ReportOptions { png: args.png };
+        let saved = match folder.and_then(|folder| excerpt.save(&folder, args.out.as_deref(), options)) {
+            Ok(saved) => saved,
+            Err(ExcerptError::File(error)) => return told(Err(error), args.output),
+            Err(mistake) => return complain(&Wrong::usage(mistake), args.output),
+        };
+        // The standard output has only the path, for scripts.
+        if let Some(figures) = saved.figures {
+            note(format!("{}, over the whole run: {figures}", excerpt.scope));
+        }
+        say_written(&saved.folder, args.output);
+    }
+    Exit::AllHeld
+}
+
+/// The mistake of giving `--out` with the charts of several runs.
+#[derive(Debug)]
+struct OneFolderForSeveralRuns;
+
+impl std::fmt::Display for OneFolderForSeveralRuns {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the charts of several runs would replace each other in --out; name one run, or leave it out")
+    }
+}
+
+impl std::error::Error for OneFolderForSeveralRuns {}
 
 pub(super) fn export(args: &ExportArgs) -> Exit {
     let format = match args.format {

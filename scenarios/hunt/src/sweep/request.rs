@@ -55,6 +55,7 @@ impl SweepRequest {
             in_parallel(self.jobs.get(), runs.iter().take_while(|_| !is_interrupted()), work, SortedMap::from_iter);
         let mut outcome = SweepOutcome {
             comparison: Comparison {
+                scope: tribunal_reports::Scope::Cluster,
                 title: self.scenario.name.clone(),
                 about: self.scenario.about.clone(),
                 knob: sweep.knob.clone(),

@@ -60,6 +60,7 @@ impl Run<'_> {
         self.output.operations = Some(Pairing::default());
         let members: usize = self.nodes.groups.iter().map(|(_, members)| members.len()).sum();
         let outline = Outline {
+            available_within_s: self.plan.expect.objectives.available_within().as_secs_f64(),
             zero_ns: self.zero.0,
             length_s: (self.planned_length() + ENDING).as_secs_f64(),
             clients: self.nodes.producers.len() + self.nodes.consumers.len() + members,

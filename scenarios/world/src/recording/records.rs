@@ -241,6 +241,7 @@ pub(crate) fn objective(measured: &tribunal_model::Measured, zero: Time) -> trib
     let (allowed, unit) = measure.shown(measured.objective.allowed);
     tribunal_reports::ObjectiveRecord {
         name: measured.objective.name(),
+        topic: measured.objective.focus.topic.as_ref().map(ToString::to_string),
         unit: unit.to_owned(),
         allowed,
         measured: (measured.cases > 0).then(|| measure.shown(measured.value).0),

@@ -113,13 +113,7 @@ fn finding(failure: &FailureRecord) -> ShownFinding<'_> {
 }
 
 fn panels(hunt: &HuntRecord) -> Vec<Panel> {
-    let axis = |label: &str, from: f64, to: f64, log: bool| Axis {
-        label: label.to_owned(),
-        from,
-        to: if to > from { to } else { from + 1.0 },
-        log,
-        names: Vec::new(),
-    };
+    let axis = |label: &str, from: f64, to: f64, log: bool| Axis { log, ..crate::pages::charts::axis(label, from, to) };
     let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
     // Fresh seeds have 16 digits, which no label has room for.
     let first = hunt.curve().first().map_or(0, |point| point.seed);
