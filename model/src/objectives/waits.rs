@@ -141,10 +141,13 @@ impl Partition {
     /// A record of the workload has got this offset.
     pub(super) fn raise_lag(&mut self, offset: i64, lags: &mut Lags) {
         for reading in self.readers.values_mut().filter(|reading| reading.position <= offset) {
-            // After a loss, a record takes the place of the lost one.
-            if let Err(place) = reading.unpolled.binary_search(&offset) {
-                reading.unpolled.insert(place, offset);
-                lags.raise(reading.lags);
+            match reading.unpolled.binary_search(&offset) {
+                // The offset has had another record, which is lost with all that followed it. Nobody will poll those.
+                Ok(place) => reading.unpolled.drain(place + 1..).for_each(|_| lags.lower(reading.lags)),
+                Err(place) => {
+                    reading.unpolled.insert(place, offset);
+                    lags.raise(reading.lags);
+                }
             }
         }
     }

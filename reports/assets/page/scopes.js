@@ -83,8 +83,10 @@ function followPartition(place, view, partitions, addFigure) {
     control.value = view.partition;
     if (!holders.has(view.partition)) {
       const holder = place.appendChild(document.createElement("div")), panel = carried("data-offsets-of", view.partition);
+      // The place at the top of the page names its first chart.
+      const ownId = holders.size ? "" : place.getAttribute("data-offsets");
       holders.set(view.partition, holder);
-      if (panel) addFigure(holder, panel);
+      if (panel) addFigure(holder, { ...panel, id: ownId || panel.id });
     }
     for (const [partition, holder] of holders) holder.hidden = partition !== view.partition;
   } });

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::Scope;
+use crate::words::percent;
 
 /// What the figures of a run depend on, and what they were held to.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,6 +58,19 @@ impl ObjectiveRecord {
     pub(crate) fn limits_send_latency_of(&self, scope: &Scope) -> bool {
         let own_scope = self.topic.clone().map_or(Scope::Cluster, Scope::Topic);
         self.unit == "ms" && !self.name.contains(" delivery latency") && own_scope == *scope
+    }
+
+    /// The measured value with its unit. An availability has the digits of the key figure, unless those make it look missed.
+    pub(crate) fn shown_value(&self) -> Option<String> {
+        let value = self.measured?;
+        let rounded = percent(value / 100.0);
+        let looks_missed = rounded.trim_end_matches('%').parse().is_ok_and(|shown: f64| shown < self.allowed);
+        Some(if self.unit == "%" && looks_missed == self.missed { rounded } else { self.with_unit(value) })
+    }
+
+    /// A value with the unit of the objective.
+    pub(crate) fn with_unit(&self, value: f64) -> String {
+        if self.unit == "%" { format!("{value}%") } else { format!("{value} {}", self.unit) }
     }
 
     pub(crate) fn result(&self) -> &'static str {

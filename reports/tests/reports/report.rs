@@ -116,7 +116,7 @@ fn series() -> Vec<SeriesRow> {
         row(2.5, 1, true, 0, 6, Some(2)),
         row(2.6, 2, false, 0, 6, None),
         row(5.0, 2, true, 1, 6, Some(1)),
-        row(5.2, 2, true, 1, 9, Some(1)),
+        row(5.005, 2, true, 1, 9, Some(1)),
         row(7.0, 1, false, 1, 5, None),
         row(8.0, 2, true, 1, 17, Some(2)),
     ]
@@ -188,13 +188,21 @@ pub(crate) fn folder(test: &str) -> RunFolder {
 #[test]
 fn figures_of_a_known_run_are_exact() {
     let Reading { series, data, .. } = Reading::of(&folder("figures")).unwrap();
-    assert_eq!(series.latency.send.count, 18, "a send that fails after a wait counts");
-    assert!((series.latency.send.quantiles_ms[0] - 10.0).abs() < 0.02, "{:?}", series.latency.send.quantiles_ms);
-    assert!((series.latency.send.quantiles_ms[3] - 2106.0).abs() < 1e-6, "{:?}", series.latency.send.quantiles_ms);
-    assert_eq!(series.latency.delivery.count, 17);
+    assert_eq!(series.whole.latency.send.whole.count, 18, "a send that fails after a wait counts");
+    assert!(
+        (series.whole.latency.send.whole.quantiles_ms[0] - 10.0).abs() < 0.02,
+        "{:?}",
+        series.whole.latency.send.whole.quantiles_ms
+    );
+    assert!(
+        (series.whole.latency.send.whole.quantiles_ms[3] - 2106.0).abs() < 1e-6,
+        "{:?}",
+        series.whole.latency.send.whole.quantiles_ms
+    );
+    assert_eq!(series.whole.latency.delivery.whole.count, 17);
     let [window] = &series.availability.windows[..] else { panic!("{:?}", series.availability.windows) };
     assert!((window.start_s - 3.0).abs() < 1e-9 && (window.end_s - 5.01).abs() < 1e-9, "{window:?}");
-    assert_eq!(series.availability.overall.total(), Some(17.0 / 18.0));
+    assert_eq!(series.whole.sends.total(), Some(17.0 / 18.0));
     let [row] = &series.recovery.rows[..] else { panic!("{:?}", series.recovery.rows) };
     assert_eq!((row.before, row.leader, row.epoch, row.leader_s), (Some(1), 2, 1, 2.0));
     assert!((row.acknowledged_s.unwrap() - 2.01).abs() < 1e-9 && row.full_isr_s == Some(5.0), "{row:?}");
@@ -246,8 +254,13 @@ fn the_page_loads_nothing_and_escapes_all_texts() {
 
 /// The data that the scripts of the folder's page get.
 fn page_data(folder: &RunFolder) -> serde_json::Value {
+    carried(folder, "id=\"data\"")
+}
+
+/// The data in the script element of the folder's page that has this last attribute.
+fn carried(folder: &RunFolder, attribute: &str) -> serde_json::Value {
     let page = fs::read_to_string(write_report(folder, ReportOptions::default()).unwrap()).unwrap();
-    let (_, rest) = page.split_once("id=\"data\">").unwrap();
+    let (_, rest) = page.split_once(&format!("{attribute}>")).unwrap();
     serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
 }
 
@@ -271,8 +284,7 @@ fn an_unobserved_high_watermark_is_empty() {
             table.push(&SeriesRow { high_watermark, ..row.clone() }).unwrap();
         }
         table.finish().unwrap();
-        let data = page_data(&folder);
-        let chart = data["panels"].as_array().unwrap().iter().find(|panel| panel["id"] == "offsets-orders-0").unwrap();
+        let chart = carried(&folder, "data-offsets-of=\"orders/0\"");
         let lines = Vec::from_iter(chart["layers"].as_array().unwrap().iter().map(|layer| &layer["name"]));
         assert_eq!(lines, ["b1 log end", "b1 high watermark", "b2 log end"]);
         let read = |name: &str| fs::read_to_string(folder.path().join(name)).unwrap();
@@ -397,14 +409,13 @@ fn owners_rebalances_and_lag_of_a_known_group_are_exact() {
 #[test]
 fn charts_show_the_owners_rebalances_and_lag_of_a_group() {
     let Reading { series, data, .. } = reading_with_a_group("group-charts");
-    let panels = tribunal_reports::charts::panels(&data, &series);
+    let panels = tribunal_reports::charts::panels(&data, &series, &series.whole);
     let [owners, lag] = ["owners", "group-lag"].map(|id| panels.iter().find(|panel| panel.id == id).unwrap());
     assert_eq!(owners.rows, ["billing rebalances", "orders/0"]);
     let [_, rebalance, _, a, b, a_again] = &owners.cells[..] else { panic!("{:?}", owners.cells) };
     assert_eq!((rebalance.row, rebalance.text.as_str()), (0, "1.50 s to generation 2, 2 members"));
     assert_eq!((b.row, b.from, b.to, b.text.as_str()), (1, 5.5, 7.0, "b since generation 2"));
     assert!(a.colour == a_again.colour && a.colour != b.colour, "each member has its colour");
-    let at = |time_s| lag.layers[0].points[data.bins.of_time(time_s)].1;
-    assert!(at(2.0).is_nan(), "there is no line before the first commit");
-    assert_eq!([at(6.0), at(9.5)], [5.0, 0.0]);
+    let at = |time_s| lag.layers[0].points.iter().rfind(|(end_s, _)| *end_s <= time_s).map(|(_, records)| *records);
+    assert_eq!([at(2.0), at(6.0), at(9.5)], [None, Some(5.0), Some(0.0)], "the line begins with the first commit");
 }

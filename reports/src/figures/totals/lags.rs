@@ -71,11 +71,15 @@ pub(crate) struct Gauge {
     bins: Binned<(u64, u64)>,
     #[serde(skip)]
     now: u64,
+    #[serde(skip)]
+    newest_bin: usize,
 }
 
 impl Gauge {
     fn set(&mut self, bin: usize, records: u64) {
-        let (peak, last) = self.bins.entry(bin);
+        // The files of earlier releases have some polls behind later sends.
+        self.newest_bin = self.newest_bin.max(bin);
+        let (peak, last) = self.bins.entry(self.newest_bin);
         *peak = records.max(self.now).max(*peak);
         *last = records;
         self.now = records;
@@ -95,6 +99,18 @@ impl Gauge {
             *peak = (*peak).max(*later_peak);
             *last = *later_last;
         });
+    }
+}
+
+impl Backlog {
+    /// Sets its own gauge to the number of its records, and changes those of its two `sums` by as much.
+    fn publish(&mut self, bin: usize, sums: &mut [LagSum]) {
+        let (before, records) = (self.gauge.now, self.unpolled.len() as u64);
+        self.gauge.set(bin, records);
+        for index in self.sums {
+            let sum = &mut sums[index].gauge;
+            sum.set(bin, sum.now + records - before);
+        }
     }
 }
 
@@ -121,11 +137,7 @@ impl Lags {
             return;
         }
         backlog.unpolled.drain(..polled);
-        backlog.gauge.set(bin, backlog.unpolled.len() as u64);
-        for index in backlog.sums {
-            let sum = &mut self.sums[index].gauge;
-            sum.set(bin, sum.now - polled as u64);
-        }
+        backlog.publish(bin, &mut self.sums);
     }
 
     /// Gives a reader an empty backlog in a partition.
@@ -154,14 +166,12 @@ impl Lags {
         readers.acknowledgements = Acknowledgements::WithOffsets;
         for &place in &readers.places {
             let Some(backlog) = self.backlogs[place].as_mut().filter(|own| own.position <= offset) else { continue };
-            // After a loss, a record takes the place of the lost one.
-            let Err(index) = backlog.unpolled.binary_search(&offset) else { continue };
-            backlog.unpolled.insert(index, offset);
-            backlog.gauge.set(bin, backlog.unpolled.len() as u64);
-            for index in backlog.sums {
-                let sum = &mut self.sums[index].gauge;
-                sum.set(bin, sum.now + 1);
+            match backlog.unpolled.binary_search(&offset) {
+                // The offset has had another record, which is lost with all that followed it. Nobody will poll those.
+                Ok(index) => backlog.unpolled.truncate(index + 1),
+                Err(index) => backlog.unpolled.insert(index, offset),
             }
+            backlog.publish(bin, &mut self.sums);
         }
     }
 
@@ -195,5 +205,7 @@ mod tests {
         let bins = Bins { width_s: 1.0, count: 4 };
         assert_eq!(lags.sums[0].gauge.peaks(bins), [None, Some(0), Some(30), Some(7)]);
         assert_eq!(lags.of_place(1, 1).unwrap().peaks(bins), [None, Some(0), Some(5), Some(5)]);
+        lags.add_record(3, 1, 1);
+        assert_eq!(lags.sums[0].gauge.now, 4, "three records are lost, and one is replaced");
     }
 }

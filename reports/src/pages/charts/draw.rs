@@ -31,6 +31,9 @@ const PALE: RGBColor = RGBColor(225, 225, 225);
 pub(super) type Failure = Box<dyn std::error::Error>;
 type Point = (i32, i32);
 
+/// A PNG has this many pixels for each one of the layout, so that its text is sharp in print.
+const PNG_ZOOM: i32 = 2;
+
 /// A panel as the text of an SVG file.
 ///
 /// # Errors
@@ -40,7 +43,7 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, DrawError> {
     let mut text = String::new();
     let layout = Layout::of(panel, scene);
     let root = SVGBackend::with_string(&mut text, (WIDTH as u32, layout.height as u32)).into_drawing_area();
-    Picture { root, panel, scene, plot: layout.plot }.draw(&layout).map_err(DrawError::Draw)?;
+    Picture { root, panel, scene, plot: layout.plot, zoom: 1 }.draw(&layout).map_err(DrawError::Draw)?;
     Ok(crate::text::xml_characters(&text))
 }
 
@@ -51,10 +54,10 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, DrawError> {
 pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), DrawError> {
     register_fonts();
     let layout = Layout::of(panel, scene);
-    let (width, height) = (WIDTH as u32, layout.height as u32);
+    let [width, height] = [WIDTH, layout.height].map(|length| (length * PNG_ZOOM) as u32);
     let mut pixels = vec![0; width as usize * height as usize * 3];
     let root = BitMapBackend::with_buffer(&mut pixels, (width, height)).into_drawing_area();
-    Picture { root, panel, scene, plot: layout.plot }.draw(&layout).map_err(DrawError::Draw)?;
+    Picture { root, panel, scene, plot: layout.plot, zoom: PNG_ZOOM }.draw(&layout).map_err(DrawError::Draw)?;
     Ok(crate::files::whole_file::write(path, encode_png(&pixels, width, height)?)?)
 }
 
@@ -81,6 +84,8 @@ struct Picture<'p, B: DrawingBackend> {
     panel: &'p Panel,
     scene: &'p Scene,
     plot: Plot,
+    /// The pixels of the picture for each one of the layout.
+    zoom: i32,
 }
 
 impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
@@ -113,16 +118,29 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
         self.plot.y(&self.panel.y, value)
     }
 
-    fn text(&self, text: &str, at: Point, style: TextStyle<'_>) -> Result<(), Failure> {
-        Ok(self.root.draw(&Text::new(text, at, style))?)
+    fn zoomed(&self, (x, y): Point) -> Point {
+        (x * self.zoom, y * self.zoom)
+    }
+
+    fn zoomed_path(&self, points: impl IntoIterator<Item = Point>) -> Vec<Point> {
+        points.into_iter().map(|point| self.zoomed(point)).collect()
+    }
+
+    fn zoomed_style(&self, style: ShapeStyle) -> ShapeStyle {
+        style.stroke_width(style.stroke_width * self.zoom as u32)
+    }
+
+    fn text(&self, text: &str, at: Point, mut style: TextStyle<'_>) -> Result<(), Failure> {
+        style.font = style.font.resize(style.font.get_size() * f64::from(self.zoom));
+        Ok(self.root.draw(&Text::new(text, self.zoomed(at), style))?)
     }
 
     fn line(&self, from: Point, to: Point, style: ShapeStyle) -> Result<(), Failure> {
-        Ok(self.root.draw(&PathElement::new(vec![from, to], style))?)
+        Ok(self.root.draw(&PathElement::new(self.zoomed_path([from, to]), self.zoomed_style(style)))?)
     }
 
     fn rectangle(&self, corners: [Point; 2], style: ShapeStyle) -> Result<(), Failure> {
-        Ok(self.root.draw(&Rectangle::new(corners, style))?)
+        Ok(self.root.draw(&Rectangle::new(corners.map(|corner| self.zoomed(corner)), style))?)
     }
 
     /// Draws the title, the caption and the legend.
@@ -224,8 +242,10 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
         for area in &self.panel.areas {
             let lows = area.points.iter().map(|&[at, low, _]| (self.x(at), self.y(low)));
             let highs = area.points.iter().map(|&[at, _, high]| (self.x(at), self.y(high)));
-            self.root
-                .draw(&Polygon::new(Vec::from_iter(lows.chain(highs.rev())), colour(area.colour).mix(0.2).filled()))?;
+            self.root.draw(&Polygon::new(
+                self.zoomed_path(lows.chain(highs.rev())),
+                colour(area.colour).mix(0.2).filled(),
+            ))?;
         }
         Ok(())
     }
@@ -266,11 +286,14 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
         }
         for unbroken in layer.points.split(|(_, y)| !y.is_finite()) {
             let path = self.path(unbroken, layer.draw);
+            let (style, dash, gap) = (self.zoomed_style(ink.stroke_width(2)), 5 * self.zoom, 4 * self.zoom);
             match (path.len(), layer.draw) {
                 (0, _) => {}
                 (1, _) => self.sign(Draw::Circles, path[0], 2, ink)?,
-                (_, Draw::Dashes) => self.root.draw(&DashedPathElement::new(path, 5, 4, ink.stroke_width(2)))?,
-                _ => self.root.draw(&PathElement::new(path, ink.stroke_width(2)))?,
+                (_, Draw::Dashes) => {
+                    self.root.draw(&DashedPathElement::new(self.zoomed_path(path), dash, gap, style))?
+                }
+                _ => self.root.draw(&PathElement::new(self.zoomed_path(path), style))?,
             }
         }
         Ok(())
@@ -292,6 +315,7 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
 
     /// Draws the sign of a point.
     fn sign(&self, draw: Draw, at: Point, size: i32, ink: RGBColor) -> Result<(), Failure> {
+        let (at, size) = (self.zoomed(at), size * self.zoom);
         match draw {
             Draw::Crosses => self.root.draw(&Cross::new(at, size + 1, ink.stroke_width(1)))?,
             Draw::Triangles => self.root.draw(&TriangleMarker::new(at, size + 1, ink.mix(0.8).filled()))?,

@@ -15,10 +15,10 @@ fn panel(data: &Data, objective: &ObjectiveRecord) -> Panel {
     let ObjectiveRecord { name, unit, allowed, measured, missed, series, .. } = objective;
     let mut layers = vec![
         Layer { name: "by time".to_owned(), colour: SKY, draw: Draw::Circles, points: series.clone() },
-        level(data, format!("allowed: {allowed} {unit}"), GREY, *allowed),
+        level(data, format!("allowed: {}", objective.with_unit(*allowed)), GREY, *allowed),
     ];
-    if let Some(value) = *measured {
-        layers.push(level(data, format!("whole run: {value} {unit}"), if *missed { VERMILLION } else { BLUE }, value));
+    if let Some((value, text)) = measured.zip(objective.shown_value()) {
+        layers.push(level(data, format!("whole run: {text}"), if *missed { VERMILLION } else { BLUE }, value));
     }
     let mut panel =
         lines(&objective.chart(), &format!("Objective for {name}: {}", objective.result()), unit, data, layers);

@@ -25,6 +25,7 @@ impl TimeRange {
 
     /// The scene without the faults and marks outside this range.
     pub(crate) fn cut_scene(self, mut scene: Scene) -> Scene {
+        scene.subject += " · the figures in the legend are of the whole run";
         scene.bands.retain(|band| self.overlaps(band.from, band.to) || self.contains(band.from));
         scene.elections.retain(|tick| self.contains(tick.at));
         scene.final_checks.take_if(|at| !self.contains(*at));

@@ -6,7 +6,9 @@ use super::PALETTE;
 use super::panel::{Cell, Draw, Layer, Panel};
 use super::panels::View;
 use super::parts::{BLUE, GREY, MOST_ROWS, ORANGE, VERMILLION, counts, nth_colour, ribbons};
+use crate::Scope;
 use crate::figures::data::Data;
+use crate::figures::operations::is_internal;
 use crate::figures::replicas::Offsets;
 use crate::figures::selection::Worst;
 use crate::figures::series::{Condition, PartitionHistory, Steps, counts_over_time, leaders_over_time};
@@ -23,7 +25,7 @@ pub(super) fn panels(View { data, series, sums }: View<'_>) -> Vec<Panel> {
     }
     vec![
         unhealthy_partitions(data, partitions),
-        leaders_of_brokers(data, partitions),
+        leaders_of_brokers(data, &sums.scope, partitions),
         leadership("leaders", data, partitions),
         isr("isr", data, partitions),
     ]
@@ -76,25 +78,38 @@ fn thinned(steps: &Steps, end_s: f64) -> Steps {
 fn unhealthy_partitions(data: &Data, partitions: &[PartitionHistory]) -> Panel {
     let line = |condition: Condition| {
         let steps = counts_over_time(partitions, condition);
-        let peak = steps.iter().map(|(_, count)| *count).max().unwrap_or(0);
+        let (_, peak) = extremes(&steps);
         step_line(format!("{} (at most {peak})", condition.name()), colour_of(condition), &steps, data)
     };
     let title = format!("Under-replicated and offline partitions, of {}", crate::thousands(partitions.len() as u64));
     counts("replication", &title, "partitions", data, Condition::UNHEALTHY.map(line).into())
 }
 
+/// The lowest and the highest value of a count.
+fn extremes(steps: &Steps) -> (i64, i64) {
+    let counts = || steps.iter().map(|(_, count)| *count);
+    (counts().min().unwrap_or(0), counts().max().unwrap_or(0))
+}
+
 /// The number of partitions that each broker leads. Of too many brokers it has those whose number varies most.
-fn leaders_of_brokers(data: &Data, partitions: &[PartitionHistory]) -> Panel {
-    let variation = |(_, steps): &(u32, Steps)| {
-        let counts = || steps.iter().map(|(_, count)| *count);
-        counts().max().unwrap_or(0) - counts().min().unwrap_or(0)
-    };
-    let mut worst = Worst::of(leaders_over_time(partitions), PALETTE.len(), variation);
+fn leaders_of_brokers(data: &Data, scope: &Scope, partitions: &[PartitionHistory]) -> Panel {
+    let mut by_broker = leaders_over_time(partitions);
+    let replicas = scope.partitions_of(&data.replicas.all, |replica| &replica.partition);
+    for replica in replicas.iter().filter(|replica| !is_internal(&replica.partition)) {
+        by_broker.entry(replica.broker).or_insert_with(|| vec![(0.0, 0)]);
+    }
+    let mut worst = Worst::of(by_broker, PALETTE.len(), |(_, steps)| {
+        let (least, most) = extremes(steps);
+        most - least
+    });
     worst.shown.sort_unstable_by_key(|(broker, _)| *broker);
     let has_colour_for_each = data.brokers().count() <= PALETTE.len();
     let line = |(nth, (broker, steps)): (usize, &(u32, Steps))| {
         let colour = if has_colour_for_each { colour_of_broker(*broker, data) } else { nth_colour(nth) };
-        step_line(format!("broker {broker}"), colour, steps, data)
+        // Brokers with equal counts hide each other's lines, so the legend has the range of each.
+        let (least, most) = extremes(steps);
+        let range = if least == most { most.to_string() } else { format!("{least}–{most}") };
+        step_line(format!("broker {broker} ({range})"), colour, steps, data)
     };
     let layers = worst.shown.iter().enumerate().map(line).collect();
     counts("broker-leaders", "Partitions that each broker leads", "partitions", data, layers)

@@ -64,6 +64,8 @@ impl Scene {
                 elections.push(Tick { at: start.time_s, text });
             }
         }
+        // The first violation may be of another topic or group.
+        let violation = data.verdict.violations.first().filter(|_| *scope == Scope::Cluster);
         // A run with one topic is about that topic.
         let whose = match (scope, &data.run.topics[..]) {
             (Scope::Cluster, [only]) => Scope::Topic(only.name.clone()),
@@ -73,7 +75,7 @@ impl Scene {
             subject: format!("{} · {} · {whose}", data.verdict.scenario, data.origin()),
             elections: joined(elections, data.run.end_s * TICK_DISTANCE),
             final_checks: data.run.healed_s,
-            violation: data.verdict.violations.first().map(|violation| violation.time_s),
+            violation: violation.map(|violation| violation.time_s),
             ..Scene::of_faults(faults, &FAULT_COLOURS)
         }
     }

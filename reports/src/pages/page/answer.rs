@@ -5,7 +5,6 @@ use maud::{Html, html};
 use super::html::with_code;
 use crate::figures::data::Data;
 use crate::figures::series::{Series, UNAVAILABLE_AFTER_S};
-use crate::pages::charts::Panel;
 use crate::{Answer, Finding, KeyFigures, Outage, Scope, ViolationRecord};
 
 /// For a run whose folder has none: the figures that its operations give.
@@ -90,8 +89,18 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
     }
 }
 
+/// The chart at the top of a page.
+pub(super) enum MainChart {
+    /// The path of a record says more than any chart.
+    None,
+    /// The offsets of the finding's partition.
+    Offsets,
+    /// The panel with this id.
+    Panel(&'static str),
+}
+
 /// The chart that shows what mattered most in a run.
-pub(super) fn main_chart(data: &Data, answer: &Answer, panels: &[Panel]) -> Option<Panel> {
+pub(super) fn main_chart(data: &Data, answer: &Answer) -> MainChart {
     let finding = answer.findings.first();
     let property = finding.and_then(|finding| finding.properties.first()).map_or("", String::as_str);
     let length = |wait: &Option<Outage>| wait.as_ref().map_or(0.0, |wait| wait.length_s);
@@ -101,14 +110,13 @@ pub(super) fn main_chart(data: &Data, answer: &Answer, panels: &[Panel]) -> Opti
         .is_some_and(|run| length(&run.consumer_stall) > length(&run.write_outage) + UNAVAILABLE_AFTER_S);
     let is_of_groups = ["commit", "group", "member", "owner", "rebalance"].iter().any(|word| property.contains(word))
         && !property.contains("record");
-    let id = match finding.and_then(|finding| finding.partition.as_ref()) {
-        _ if finding.is_some_and(|finding| finding.path.is_some()) => return None,
-        _ if is_of_groups => "owners",
-        _ if property == "lag-objective" || property.is_empty() && readers_waited => "lag",
+    match finding.and_then(|finding| finding.partition.as_ref()) {
+        _ if finding.is_some_and(|finding| finding.path.is_some()) => MainChart::None,
+        _ if is_of_groups => MainChart::Panel("owners"),
+        _ if property == "lag-objective" || property.is_empty() && readers_waited => MainChart::Panel("lag"),
         Some(partition) if !property.ends_with("-objective") && data.replicas.partitions.contains(partition) => {
-            return Some(crate::pages::charts::offsets(data, partition));
+            MainChart::Offsets
         }
-        _ => "latency",
-    };
-    panels.iter().find(|panel| panel.id == id).or(panels.first()).cloned()
+        _ => MainChart::Panel("latency"),
+    }
 }

@@ -3,6 +3,7 @@
 use maud::{Html, html};
 use tribunal_contract::{SortedSet, StableSort};
 
+use super::answer::MainChart;
 use super::html::{command, folded, milliseconds, table, with_code};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
@@ -32,13 +33,18 @@ pub(crate) struct RunPage<'r> {
     pub(crate) scene: &'r Scene,
 }
 
+/// The placeholder of the chart of the chosen partition's offsets, at the top of the page or else in its section.
+fn offsets_place(is_main: bool) -> Html {
+    html! { div data-offsets=(if is_main { "main" } else { "" }) {} }
+}
+
 impl RunPage<'_> {
     /// The text of the page.
     pub(crate) fn render(mut self) -> Result<String, ReportError> {
         let Reading { data, series, excerpts } = self.reading;
         let cursor = Cursor::read(self.reading, &self.answer)?.filter(|_| self.is_timed());
         self.complete_answer();
-        self.choose_panels();
+        let offsets_are_main = self.choose_panels(cursor.is_some());
         let chosen =
             if series.has_distinct_parts() && self.is_timed() { Part::chosen(&series.parts) } else { Vec::new() };
         let sums = Vec::from_iter(chosen.iter().map(|(scope, _)| series.sums_of(data, scope)));
@@ -58,8 +64,8 @@ impl RunPage<'_> {
             cluster: cursor,
         };
         let title = format!("{} {}: {}", data.verdict.scenario, data.origin(), data.verdict.verdict);
-        let head = head(&views, &self.answer, self.steps, json.cluster.is_some());
-        Ok(document(&title, &head, &self.sections(&views, &parts), &json))
+        let head = head(&views, &self.answer, self.steps, json.cluster.is_some(), offsets_are_main);
+        Ok(document(&title, &head, &self.sections(&views, &parts, offsets_are_main), &json))
     }
 
     /// Whether the times of the run mean anything. A counterexample has only an order of steps.
@@ -79,18 +85,28 @@ impl RunPage<'_> {
         }
     }
 
-    /// Moves the chart that matters most to the top of the page. A counterexample has no charts.
-    fn choose_panels(&mut self) {
+    /// Moves the chart that matters most to the top of the page. A counterexample has no charts. Returns whether that chart is
+    /// the one of offsets, which is no panel, because it follows the partition of the cursor.
+    fn choose_panels(&mut self, has_cursor: bool) -> bool {
         if !self.is_timed() {
             self.panels.clear();
-        } else if let Some(main) = answer::main_chart(&self.reading.data, &self.answer, &self.panels) {
-            self.panels.retain(|panel| panel.id != main.id);
-            self.panels.push(Panel { id: "main".to_owned(), ..main });
+            return false;
         }
+        match answer::main_chart(&self.reading.data, &self.answer) {
+            MainChart::Offsets => return has_cursor,
+            MainChart::Panel(id) => {
+                let place = self.panels.iter().position(|panel| panel.id == id).unwrap_or(0);
+                if let Some(main) = self.panels.get_mut(place) {
+                    "main".clone_into(&mut main.id);
+                }
+            }
+            MainChart::None => {}
+        }
+        false
     }
 
     /// The sections. `views` are those of the cluster and of the `parts`.
-    fn sections(&self, views: &[View<'_>], parts: &[Part]) -> Vec<Section> {
+    fn sections(&self, views: &[View<'_>], parts: &[Part], offsets_are_main: bool) -> Vec<Section> {
         let Reading { data, series, excerpts } = self.reading;
         let mut sections = Vec::new();
         let mut add = |id, title, body| sections.push(Section { id, title, body });
@@ -104,7 +120,8 @@ impl RunPage<'_> {
             add("latency", "Latency", by_scope(super::latency::section));
             add("availability", "Availability", by_scope(super::availability::section));
             add("topology", "Topology", topology(&self.answer.nodes));
-            add("partitions", "Partitions", partitions(&by_scope(replica_charts), &self.panels));
+            let of_partitions = html! { (by_scope(replica_charts)) @if !offsets_are_main { (offsets_place(false)) } };
+            add("partitions", "Partitions", partitions(&of_partitions, &self.panels));
             add(
                 "consumers",
                 "Consumers",
@@ -117,7 +134,7 @@ impl RunPage<'_> {
             super::steps::sections(self.steps).into_iter().for_each(|Section { id, title, body }| add(id, title, body));
         }
         add("reached", "Reached", reached(data));
-        add("disks", "Disks and links", existing_charts(&["syncs", "sync-queue", "links"], &self.panels));
+        add("disks", "Disks, links", existing_charts(&["syncs", "sync-queue", "links"], &self.panels));
         add("plan", "Plan", plan(data));
         sections
     }
@@ -135,7 +152,7 @@ fn part(view: View<'_>, of_its_kind: usize) -> Part {
 }
 
 /// The verdict, its reason, and the command that repeats the run.
-fn head(views: &[View<'_>], answer: &Answer, steps: &Steps, has_cursor: bool) -> Html {
+fn head(views: &[View<'_>], answer: &Answer, steps: &Steps, has_cursor: bool, offsets_are_main: bool) -> Html {
     let data = views[0].data;
     let key_figures = |view: &View<'_>| {
         let own = answer.figures.as_ref().and_then(|figures| figures.of(view.scope()));
@@ -168,6 +185,7 @@ fn head(views: &[View<'_>], answer: &Answer, steps: &Steps, has_cursor: bool) ->
             (stories(data, answer))
         }
         (scoped(views.iter().map(|view| (view.scope(), charts(&["reruns", "main"])))))
+        @if offsets_are_main { (offsets_place(true)) }
         (notes(summaries.chain(answer.cautions.iter().chain(&verdict.notes).cloned())))
         p class="facts" { (facts(data, steps).join(" · ")) }
         @if !data.run.about.is_empty() { p id="about" { (data.run.about) } }
@@ -310,8 +328,8 @@ fn objectives(data: &Data) -> Html {
         return Html::default();
     }
     let row = |one: &crate::ObjectiveRecord| {
-        let shown = |value: f64| format!("{value} {}", one.unit);
-        vec![one.name.clone(), one.measured.map_or("–".to_owned(), shown), shown(one.allowed), one.result().to_owned()]
+        let measured = one.shown_value().unwrap_or_else(|| "–".to_owned());
+        vec![one.name.clone(), measured, one.with_unit(one.allowed), one.result().to_owned()]
     };
     let rows: Vec<_> = all.iter().map(row).collect();
     html! {
@@ -360,11 +378,11 @@ fn replica_charts(view: View<'_>) -> Html {
     charts(if has_partitions { &["replication", "broker-leaders", "isr", "leaders"] } else { &[] })
 }
 
-/// The section with those `replica_charts`, the offsets of the chosen partition, and the internal topics.
-fn partitions(replica_charts: &Html, panels: &[Panel]) -> Html {
+/// The section with the charts of the user's partitions, and folded those of the internal topics.
+fn partitions(own_charts: &Html, panels: &[Panel]) -> Html {
     let has = |id: &str| panels.iter().any(|panel| panel.id == id);
     html! {
-        @if has("isr") { (replica_charts) div data-offsets {} }
+        @if has("isr") { (own_charts) }
         @if has("internal-isr") { (folded("Internal topics", &charts(&["internal-leaders", "internal-isr"]))) }
     }
 }

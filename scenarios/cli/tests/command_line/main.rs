@@ -68,6 +68,7 @@ mod stall_causes;
 mod stops;
 mod support;
 mod tolerance;
+mod topic_figures;
 mod topologies;
 mod untested;
 mod usage;

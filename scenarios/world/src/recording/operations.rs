@@ -88,6 +88,9 @@ impl Pairing {
         waits: &WaitLog,
     ) {
         let (at, client) = (op.at, op.node);
+        if !matches!(op.kind, OpKind::Polled { .. }) {
+            self.end_poll();
+        }
         match op.kind {
             OpKind::Send { id, partition, .. } => {
                 let send = OpenSend { client, id, at, partition: partition_of(partition) };
@@ -116,7 +119,6 @@ impl Pairing {
             }
             OpKind::Polled { partition, offset, .. } => self.add_polled(at, client, partition_of(partition), offset),
             OpKind::Assigned { partition, offset } => {
-                self.end_poll();
                 let assignment = ClientOperation::at(at, client, Kind::Assign, partition_of(partition));
                 self.complete.push(ClientOperation { offset: Some(offset), ..assignment });
             }
