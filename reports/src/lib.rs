@@ -18,11 +18,12 @@
 //! | reading and writing the files | `files/folder.rs`, `files/run.rs`, `files/verdict.rs`, `figures/data.rs` |
 //! | what a long run stores in place of its large files | `figures/summary.rs` |
 //! | the sums of operations, replicas and the trace, from a running simulation or from files | `figures/totals/mod.rs`, `figures/replica_rows.rs`, `figures/activity.rs`, `figures/excerpts.rs` |
+//! | the figures of one topic or group, and the worst of many | `files/scope.rs`, `figures/selection.rs`, `figures/series/ranking.rs`, `pages/page/scoped.rs` |
 //! | the path of a harmed record | `files/record_path.rs`, `pages/page/sequence.rs` |
 //! | key figures and findings | `files/answer.rs`, `files/client_errors.rs`, `files/key_figures.rs`, `pages/page/answer.rs`, `files/reruns.rs`, `files/waits.rs` |
-//! | availability, latency, lag, recovery over time | `figures/series/availability.rs`, `figures/series/latency.rs`, `figures/series/lag.rs`, `figures/series/recovery.rs` |
+//! | availability, latency, lag, recovery over time | `figures/series/availability.rs`, `figures/series/latency.rs`, `figures/series/lag.rs`, `figures/series/recovery.rs`, `figures/series/health.rs` |
 //! | owners, rebalances and lag of consumer groups | `files/groups.rs`, `figures/series/groups.rs`, `pages/charts/groups.rs` |
-//! | the contents of charts, and their drawing | `pages/charts/panels.rs`, `pages/charts/draw.rs` |
+//! | the contents of charts, and their drawing | `pages/charts/mod.rs`; `pages/excerpt.rs` saves those of one topic |
 //! | the page of a run, its diagram and timeline | `pages/page/run.rs`, `pages/page/spacetime.rs`, `pages/page/timeline.rs` |
 //! | the cluster at any moment: lanes, the cursor, `replay --until` | `figures/cluster/mod.rs`, `pages/page/cursor.rs` |
 //! | the output of programs | `files/output.rs`, `pages/page/output.rs` |

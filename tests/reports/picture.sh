@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes reports/pictures/report.png, the top of the report of the tutorial's scenario. It needs Chromium.
+# Makes reports/pictures/report.png, the top of the report of the tutorial's scenario, and latency.png, the chart of a post-mortem.
+# It needs Chromium.
 # Usage: picture.sh TRIBUNAL
 set -euo pipefail
 tribunal=$(realpath "$1")
@@ -14,3 +15,8 @@ awk '/^# orders.toml$/ { found = 1 } found && /^```/ { exit } found' "$repositor
 chromium --headless --no-sandbox --disable-gpu --no-first-run --disable-background-networking --hide-scrollbars \
     --user-data-dir=profile --window-size=1170,1180 --virtual-time-budget=2000 \
     --screenshot="$repository/reports/pictures/report.png" runs/latest/report.html
+
+awk '/^# incident.toml$/ { found = 1 } found && /^```/ { exit } found' "$repository/docs/plots.md" >incident.toml
+"$tribunal" run incident.toml --seed 0 --out runs >/dev/null
+"$tribunal" report runs/latest --topic orders --from 5s --to 45s --png --out charts >/dev/null
+cp charts/latency.png "$repository/reports/pictures/latency.png"

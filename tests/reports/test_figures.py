@@ -53,7 +53,7 @@ def folder(request):
 
 
 def test_quantiles_of_latency_are_those_of_the_history(folder):
-    table = rows(folder, "latency.csv")
+    table = [row for row in rows(folder, "latency.csv") if row["of"] == "all"]
     width = min(float(b["start_s"]) - float(a["start_s"]) for a, b in zip(table, table[1:]))
     bins = {}
     for _, due, end, outcome, _ in sends(folder):
@@ -126,7 +126,7 @@ def test_lag_ends_at_zero_and_never_exceeds_the_writes(folder):
     assert last and all(lag == 0 for lag in last.values())
 
 
-def test_failover_is_from_the_fault_to_the_first_acknowledgement(folder):
+def test_recovery_is_from_the_fault_to_the_first_acknowledgement(folder):
     faults = {round(fault["began_s"], 5): fault for fault in map(json.loads, (folder / "faults.jsonl").open())}
     table = rows(folder, "recovery.csv")
     assert table

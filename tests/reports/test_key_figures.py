@@ -110,8 +110,8 @@ def test_sends_are_timed(folder):
     near(found["write_outage"]["length_s"], max(outages), 0, 1e-6)
     prompt = sum(time <= 0.5 for time in times)
     assert sum(int(row["available"]) for row in rows(folder, "availability.csv") if row["of"] == "all") == prompt
-    shown = (folder / "report.html").read_text().split(" %</strong> of all sends")[0].rsplit(">", 1)[1]
-    near(float(shown), 100 * prompt / len(times), 0, 1e-4)
+    shown = (folder / "report.html").read_text().split("%</strong> of the sends")[0].rsplit(">", 1)[1]
+    assert 0 <= 100 * prompt / len(times) - float(shown) + 1e-6 < 0.1
 
 
 def test_the_stall_is_the_longest_wait_for_a_sent_record(folder):
@@ -142,32 +142,48 @@ def test_a_delivery_lasts_from_its_own_send_to_its_first_poll(folder):
     near(longest, max(times), 0.006)
 
 
-def test_the_peak_lag_counts_the_acknowledged_records_that_a_reader_has_not_polled(folder):
-    clients, positions, unpolled, peak = workload(folder), {}, defaultdict(set), 0
+def peak_lags(folder):
+    """The peak lag of each reader in each topic, and with the topic None in all of them."""
+    clients, positions, unpolled, peaks = workload(folder), defaultdict(dict), defaultdict(set), Counter()
     for line in (line for line in history(folder) if line["client"] in clients):
+        partition = line["partition"]
         if line["event"] == "acknowledged":
-            for (reader, partition), position in positions.items():
-                if partition == line["partition"] and position <= line["offset"]:
-                    unpolled[reader].add((partition, line["offset"]))
-            peak = max([peak, *map(len, unpolled.values())])
+            for reader, position in positions[partition].items():
+                own = unpolled[reader, partition]
+                if line["offset"] in own:
+                    own -= {offset for offset in own if offset > line["offset"]}
+                elif position <= line["offset"]:
+                    own.add(line["offset"])
+                for topic in (None, partition.split("/")[0]):
+                    lag = sum(len(offsets) for (of, name), offsets in unpolled.items() if of == reader and topic in (None, name.split("/")[0]))
+                    peaks[reader, topic] = max(peaks[reader, topic], lag)
         elif line["event"] in ("assigned", "reset", "polled"):
-            reader, partition, position = line["client"].split(" of ")[-1], line["partition"], line["offset"] + (line["event"] == "polled")
-            positions[reader, partition] = position if line["event"] == "reset" else max(position, positions.get((reader, partition), 0))
-            unpolled[reader] = {(of, offset) for of, offset in unpolled[reader] if of != partition or offset >= position}
-    assert figures(folder)["peak_lag"] == peak
+            reader, position = line["client"].split(" of ")[-1], line["offset"] + (line["event"] == "polled")
+            positions[partition][reader] = position if line["event"] == "reset" else max(position, positions[partition].get(reader, 0))
+            unpolled[reader, partition] = {offset for offset in unpolled[reader, partition] if offset >= position}
+    return peaks
+
+
+def test_the_peak_lag_counts_the_acknowledged_records_that_a_reader_has_not_polled(folder):
+    assert figures(folder)["peak_lag"] == max(peak_lags(folder).values())
+    assert figures(folder)["peak_lag"] == max(int(row["lag_records"]) for row in rows(folder, "reader_lag.csv"))
 
 
 def test_the_lag_plot_follows_the_owner_of_each_partition(folder):
     all_sends, lines, plotted = sends(folder), readings(folder), Counter()
     for row in rows(folder, "lag.csv"):
         plotted[float(row["end_s"]), row["consumer"].split(" of ")[-1], row["partition"]] += int(row["lag_records"])
-    # Until the broker's fault, a record is in its leader's log between its send and its acknowledgement.
+    width = min(b - a for a, b in pairwise(sorted({time for time, _, _ in plotted})))
+
+    def position(reader, partition, time):
+        return max((line["offset"] + (line["event"] == "polled") for line in lines[reader, partition] if line["time_s"] < time), default=0)
+
+    # Until the broker's fault, offsets count the acknowledged records. The highest lag of a bin is at least that at its end.
     for (time, reader, partition), lag in plotted.items():
         if time < 28:
-            last = [line for line in lines[reader, partition] if line["time_s"] < time][-1]
-            position = last["offset"] + (last["event"] == "polled")
-            most, least = (sum(send[0] == partition and send[moment] < time for send in all_sends) for moment in (1, 2))
-            assert least - position <= lag <= most - position, (time, reader, partition)
+            acknowledged = sum(send[0] == partition and send[2] < time for send in all_sends)
+            least, most = (acknowledged - position(reader, partition, moment) for moment in (time, time - width))
+            assert least <= lag <= max(most, 0), (time, reader, partition)
     assert max(lag for (time, _, _), lag in plotted.items() if time > 44) <= 2
 
 

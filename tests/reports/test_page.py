@@ -102,7 +102,7 @@ def test_pointing_at_a_chart_shows_value_and_fault(chromium, held):
     ActionChains(page).move_to_element_with_offset(canvas, int(x), 0).perform()
     wait(lambda: page.find_elements(By.CLASS_NAME, "tip"))
     said = page.find_element(By.CLASS_NAME, "tip").text
-    assert "fault: crash b2" in said and " s\n" in said + "\n", said
+    assert "fault: crash " in said and "broker 2" in said and " s\n" in said + "\n", said
 
 
 def test_the_space_time_diagram_opens_on_the_cause_and_expands(chromium, failed):
@@ -146,12 +146,12 @@ def test_faults_are_marked_and_points_drawn_in_both_schemes(chromium, held, sche
     canvas = chart(page, "chart-main")
     image = pixels(canvas)
     chromium.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": []})
-    ground, inside = (image.getpixel((position(page, canvas, time_s), 8)) for time_s in (22.3, 13.1))
+    ground, inside = (image.getpixel((position(page, canvas, time_s), 90)) for time_s in (22.3, 13.1))
     bright = sum(ground) / 3
     assert bright > 230 if scheme == "light" else bright < 60, ground
     assert sum(abs(a - b) for a, b in zip(ground, inside)) > 12, (ground, inside)
     blues = sum(1 for r, g, b in image.get_flattened_data() if b > r + 60)
-    assert blues > 300, "the points of sends are blue"
+    assert blues > 300, "the tiles of sends are blue"
 
 
 def test_the_page_works_with_the_keyboard_alone(page):

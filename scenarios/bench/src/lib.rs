@@ -40,6 +40,7 @@ mod io;
 mod kernel;
 mod long;
 mod memory;
+mod pages;
 mod patterns;
 mod process;
 mod references;
@@ -61,6 +62,7 @@ pub use error::{BenchError, Failure, Resource, WrongResult};
 pub use figure::{Figure, Goal};
 pub use first_commands::measure as measure_first_commands;
 pub use long::measure as measure_long_runs;
+pub use pages::measure_pages;
 pub use worlds::compare_worlds;
 pub use zoo::{Find, Zoo, ZooFigure, zoo};
 

@@ -408,6 +408,8 @@ pub(crate) enum Benched {
     Scale,
     /// Memory, disk space and CPU time of long and large runs, with their reports; not in `all`
     Long,
+    /// The time in which Chromium opens the pages of large runs; not in `all`
+    Pages,
     /// The history checker: a million operations in transactions, every anomaly
     History,
     /// The gain from sequential I/O and zero copy on this machine; not in `all`

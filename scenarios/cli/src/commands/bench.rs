@@ -74,6 +74,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
         Benched::Failover => &[Bench::Failover],
         Benched::Start => &[Bench::Start],
         Benched::Drill => return tribunal_bench::measure_first_commands(tell).map_or_else(failed, |()| Exit::AllHeld),
+        Benched::Pages => return tribunal_bench::measure_pages(tell).map_or_else(failed, |()| Exit::AllHeld),
         Benched::Long => return tribunal_bench::measure_long_runs(tell).map_or_else(failed, |()| Exit::AllHeld),
         #[cfg(feature = "registry")]
         Benched::Registry => &[Bench::Registry],
