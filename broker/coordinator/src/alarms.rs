@@ -43,6 +43,11 @@ impl<T: Tenant> Alarms<T> {
         io.fx.set_timer(TimerId { class, index }, after, after);
     }
 
+    /// The partition and the alarm that a timer stands for, if it is set.
+    pub(crate) fn get(&self, timer: TimerId) -> Option<&(i32, T::Alarm)> {
+        self.alarms.get(&timer.index).filter(|(_, alarm)| T::class(alarm) == timer.class)
+    }
+
     /// The alarm of a timer that has fired. The alarm is over then.
     pub(crate) fn take(&mut self, index: u32) -> Option<(i32, T::Alarm)> {
         let key = self.alarms.get(&index)?.clone();

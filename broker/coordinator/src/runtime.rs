@@ -61,6 +61,11 @@ impl<T: Tenant> Runtime<T> {
         self.shards.get(&partition).filter(|shard| shard.phase == Phase::Serving).map(|shard| &shard.state)
     }
 
+    /// The partition and the alarm that a timer stands for. `None` for any other timer. For reports.
+    pub fn alarm(&self, timer: TimerId) -> Option<&(i32, T::Alarm)> {
+        self.alarms.get(timer)
+    }
+
     /// The identity and the state of each partition that this broker coordinates now, ascending. For invariants.
     pub fn states(&self) -> impl Iterator<Item = (At, &T)> {
         self.shards.values().filter(|shard| shard.phase == Phase::Serving).map(|shard| (shard.at(), &shard.state))

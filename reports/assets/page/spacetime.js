@@ -43,7 +43,9 @@ class SpaceTime extends Zoomable {
   lane(node) { return this.top + (this.place.has(node) ? this.place.get(node) : -9) * 46 + 23; }
   draw(g) {
     this.rowNames(g, [...this.place.keys()].map((node) => [this.data.nodes[node], this.lane(node)]));
-    this.timeAxis(g, this.top, this.bottom, "simulated time (s)");
+    const { partition } = this.window;
+    this.timeAxis(g, this.top, this.bottom, partition ? `simulated time (s) · epochs of ${partition}` : "simulated time (s)");
+    this.canvas.dataset.partition = partition ?? "";
     g.save(); this.clip(g, this.top, this.bottom);
     this.lanes(g);
     this.drawn = [];

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use tribunal_sim::trace::{Trace, TraceError, TraceEvent, TraceKind};
 
+use crate::figures::focus::Focus;
 use crate::files::trace::corrupt;
 use crate::{ReportError, RunFolder, ViolationRecord};
 
@@ -103,6 +104,8 @@ pub(crate) struct Excerpts {
     /// The events that start, stop, pause and resume processes.
     pub(crate) of_processes: Vec<TraceEvent>,
     pub(crate) windows: Vec<Window>,
+    /// What the first window is about.
+    pub(crate) focus: Focus,
 }
 
 /// The events in a range of time.
@@ -117,7 +120,13 @@ pub(crate) struct Window {
 impl Excerpts {
     /// Excerpts without events, with a window for each range of time.
     pub(crate) fn new(zero_ns: u64, windows: impl IntoIterator<Item = Times>) -> Excerpts {
-        let mut excerpts = Excerpts { zero_ns, labels: Vec::new(), of_processes: Vec::new(), windows: Vec::new() };
+        let mut excerpts = Excerpts {
+            zero_ns,
+            labels: Vec::new(),
+            of_processes: Vec::new(),
+            windows: Vec::new(),
+            focus: Focus::default(),
+        };
         for times in windows {
             excerpts.open_window(times, &[]);
         }

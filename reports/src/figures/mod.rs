@@ -8,6 +8,7 @@ pub mod causal;
 pub mod cluster;
 pub mod data;
 pub(crate) mod excerpts;
+pub(crate) mod focus;
 pub mod operations;
 pub(crate) mod reading;
 pub(crate) mod replica_rows;

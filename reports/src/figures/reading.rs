@@ -3,6 +3,7 @@
 use crate::figures::activity::{Activity, ActivityMeter};
 use crate::figures::data::Data;
 use crate::figures::excerpts::{self, Excerpts, Times};
+use crate::figures::focus::Focus;
 use crate::figures::operations::Sends;
 use crate::figures::series::Series;
 use crate::files::stored;
@@ -51,7 +52,9 @@ fn series_of(folder: &RunFolder, data: &Data, activity: Activity) -> Result<Seri
 
 /// The activity and the excerpts of a run, from its trace or from what a long run has stored. `None` if it has neither.
 pub(crate) fn read_trace(folder: &RunFolder, data: &mut Data) -> Result<Option<(Activity, Excerpts)>, ReportError> {
-    let mut excerpts = Excerpts::new(data.run.zero_ns, windows(data));
+    let focus = Focus::of(data, &folder.read_answer()?);
+    let mut excerpts = Excerpts::new(data.run.zero_ns, windows(data, &focus));
+    excerpts.focus = focus;
     if let Some(activity) = data.activity.take() {
         excerpts.fill_from(folder, !data.verdict.violations.is_empty())?;
         return Ok(Some((activity, excerpts)));
@@ -73,9 +76,9 @@ pub(crate) fn read_trace(folder: &RunFolder, data: &mut Data) -> Result<Option<(
     Ok(Some((meter.finish(&data.run), excerpts)))
 }
 
-/// The windows of the space-time diagram: the first violation, then the faults in the order of time, or else the beginning.
-fn windows(data: &Data) -> Vec<Times> {
-    let of_violation = data.verdict.violations.first().map(|first| excerpts::around_violation(first, data.run.end_s));
+/// The windows of the space-time diagram: the violation of `focus`, then the faults in the order of time, or else the beginning.
+fn windows(data: &Data, focus: &Focus) -> Vec<Times> {
+    let of_violation = focus.violation(data).map(|shown| excerpts::around_violation(shown, data.run.end_s));
     let faults = data.faults.iter().filter(|fault| fault.happened());
     let of_faults = faults.map(|fault| excerpts::around_fault(fault.began_s));
     let all = Vec::from_iter(of_violation.into_iter().chain(of_faults).take(excerpts::MOST_WINDOWS));

@@ -118,6 +118,9 @@ pub struct Finding {
     /// The partition that it concerns most.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<String>,
+    /// The group that reads more slowly than its producers write, if that is the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slow_group: Option<String>,
     /// The scenario's line with the fault that is closest to the harm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
@@ -160,12 +163,28 @@ pub struct Step {
     /// The scenario's line, if the event is a fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
+    /// The time before it was cut, which orders the steps of one millisecond. `None` if it is unknown, as for a step from a file.
+    #[serde(skip)]
+    exact_s: Option<f64>,
 }
 
 impl Step {
     /// A step at a time.
     pub fn new(time_s: f64, text: String, line: Option<u32>) -> Step {
-        Step { time_s, text, line }
+        Step { time_s, text, line, exact_s: None }
+    }
+
+    /// A step that shows its time cut to the millisecond, and keeps the exact one for [`Finding::insert_step`].
+    pub fn exact(exact_s: f64, text: String, line: Option<u32>) -> Step {
+        Step { time_s: Step::cut_time(exact_s), text, line, exact_s: Some(exact_s) }
+    }
+
+    /// Whether it is known to come after another step.
+    fn is_after(&self, other: &Step) -> bool {
+        match (self.exact_s, other.exact_s) {
+            (Some(own_s), Some(other_s)) => own_s > other_s,
+            _ => self.time_s > other.time_s,
+        }
     }
 
     /// Cuts a time in seconds to the millisecond, as checks do, so that a step shows the same time as its violation.
@@ -184,6 +203,12 @@ impl Finding {
             properties: vec![property.to_owned()],
             ..Finding::default()
         }
+    }
+
+    /// Inserts a step before the first one that is known to come after it.
+    pub fn insert_step(&mut self, step: Step) {
+        let place = self.steps.iter().position(|known| known.is_after(&step));
+        self.steps.insert(place.unwrap_or(self.steps.len()), step);
     }
 
     /// The lines for a terminal, which may still contain any text of a user. `path` is the scenario's file.

@@ -22,6 +22,14 @@ pub struct ChainStep {
 }
 
 impl ChainStep {
+    /// The words before the offset in the step of a leader that commits records.
+    pub const RAISES_HIGH_WATERMARK: &str = "raises the high watermark to";
+
+    /// Whether a leader commits records in this step.
+    pub(crate) fn raises_high_watermark(&self) -> bool {
+        self.text.starts_with(ChainStep::RAISES_HIGH_WATERMARK)
+    }
+
     /// The step with its node as the subject.
     pub fn sentence(&self) -> String {
         format!("{} {}", self.node, self.text)

@@ -20,14 +20,20 @@ pub struct StepRecord {
     pub(crate) text: String,
     pub(crate) is_fault: bool,
     pub(crate) states: Vec<String>,
+    /// What follows from it, a sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub effects: Vec<String>,
+    /// The harm that shows after it, in a sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harm: Option<String>,
     /// The sender, the receiver and the name of each message. Nodes are positions in the list of nodes.
     pub messages: Vec<(usize, usize, String)>,
 }
 
 impl StepRecord {
-    /// A step without messages. `states` describes each node after it.
+    /// A step without effects and messages. `states` describes each node after it.
     pub fn new(text: String, is_fault: bool, states: Vec<String>) -> StepRecord {
-        StepRecord { text, is_fault, states, messages: Vec::new() }
+        StepRecord { text, is_fault, states, effects: Vec::new(), harm: None, messages: Vec::new() }
     }
 }
 

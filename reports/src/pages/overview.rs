@@ -42,6 +42,8 @@ pub struct Cell {
     pub title: String,
     /// The page of its run.
     pub link: Option<PathBuf>,
+    /// The defects with which it would be worse.
+    pub defects: Vec<ListedDefect>,
 }
 
 impl Cell {
@@ -73,6 +75,30 @@ pub struct Row {
     pub command: Option<String>,
     /// The pages of the finding's runs, each after its name.
     pub links: Vec<(String, PathBuf)>,
+    /// The ways in which it can be harmed, whether or not they fail it.
+    pub counterexamples: Vec<Counterexample>,
+}
+
+/// A sequence of faults that does harm, with its files.
+#[derive(Clone, Debug)]
+pub struct Counterexample {
+    /// The harm and its number of faults, in a sentence.
+    pub title: String,
+    /// The page of its steps.
+    pub page: PathBuf,
+    /// The scenario that repeats it.
+    pub scenario: PathBuf,
+}
+
+/// A known defect of Kafka or of a client library, with which fewer faults do a harm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedDefect {
+    /// Its ticket, or its number in the manual's list.
+    pub name: String,
+    /// The harm, its number of faults and what it needs, in a sentence.
+    pub text: String,
+    /// The address of its upstream report. `None` if it has none.
+    pub report: Option<&'static str>,
 }
 
 impl Row {

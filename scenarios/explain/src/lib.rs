@@ -10,6 +10,7 @@
 //! | the input, and lookups in it | `finished_run.rs`, `quorum.rs` |
 //! | the kinds of harm | `harm.rs` |
 //! | the place and time of a violation | `scope.rs`, `findings/bounds.rs` |
+//! | a reader that is slower than its producers | `findings/slow_reader.rs` |
 //! | the faults that may have caused it | `findings/causes.rs` |
 //! | one finding for each cause, and its first line | `findings/mod.rs`, `findings/headline.rs` |
 //! | the steps of a finding | `steps/mod.rs` |

@@ -3,6 +3,7 @@
 use tribunal_common::{ClientObs, Obs, OutboxObs, SchemaObs, TopicIdPartition, TransactionOutcome, TransactionState};
 use tribunal_model::Names;
 use tribunal_protocol::{ErrorCode, Str};
+use tribunal_reports::causal::ChainStep;
 use tribunal_reports::words::count;
 
 /// An observation in words.
@@ -98,7 +99,7 @@ pub fn told(obs: &Obs, names: &Names) -> Option<Description> {
             of(partition, Some(epoch), None, format!("follows {} in epoch {epoch}", broker(leader)))
         }
         Obs::HighWatermark { partition, value, leader: true } => {
-            of(partition, None, Some(value), format!("raises the high watermark to {value}"))
+            of(partition, None, Some(value), format!("{} {value}", ChainStep::RAISES_HIGH_WATERMARK))
         }
         Obs::HighWatermark { partition, value, .. } => {
             of(partition, None, Some(value), format!("has high watermark {value}"))
@@ -212,9 +213,10 @@ fn client_told(client: &ClientObs) -> Option<Description> {
         }
         ClientObs::PartitionsAssigned { .. }
         | ClientObs::PartitionsRevoked { .. }
-        | ClientObs::PartitionsLost { .. }
-        | ClientObs::OffsetCommitted { .. }
-        | ClientObs::OffsetFetched { .. } => Some(Description { text: member_told(client), ..Description::default() }),
+        | ClientObs::PartitionsLost { .. } => Some(Description { text: member_told(client), ..Description::default() }),
+        ClientObs::OffsetCommitted { offset, .. } | ClientObs::OffsetFetched { offset, .. } => {
+            Some(Description { offset: Some(offset), text: member_told(client), ..Description::default() })
+        }
         ClientObs::Acknowledged { partition, offset, .. } => {
             of(partition, Some(offset), format!("has offset {offset} acknowledged"))
         }

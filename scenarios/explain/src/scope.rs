@@ -1,5 +1,7 @@
 //! The scope of a violation: its partition or group, its time, and the faults that may have caused it.
 
+use std::ops::Range;
+
 use tribunal_common::{METADATA_LOG, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::Group;
@@ -58,6 +60,28 @@ pub(crate) struct Scope<'r> {
     pub(crate) to: Time,
     /// The indexes in [`FinishedRun::faults`] of its possible causes, the closest first.
     pub(crate) faults: Vec<usize>,
+    /// The reader whose own pace explains it, if there is one.
+    pub(crate) slow_reader: Option<SlowReader<'r>>,
+}
+
+/// A group or a consumer that gets through fewer records than producers write, although nothing keeps it waiting.
+pub(crate) struct SlowReader<'r> {
+    /// Its name in a sentence, such as `group billing`.
+    pub(crate) name: String,
+    /// `None` for a consumer without a group.
+    pub(crate) group: Option<&'r Group>,
+    /// The time in which it has fallen behind.
+    pub(crate) growth: Range<Time>,
+    /// The records by which it has fallen behind in that time.
+    pub(crate) backlog: f64,
+    /// The records per second that it gets through.
+    pub(crate) read_rate: f64,
+    /// The records per second that producers write for it.
+    pub(crate) write_rate: f64,
+    /// The members that spend nearly all their time on processing.
+    pub(crate) busy_members: Vec<NodeId>,
+    /// The indexes in the plan of the faults that have slowed it down further. Any other fault is harmless to it.
+    pub(crate) slowing_faults: Vec<usize>,
 }
 
 impl Scope<'_> {
@@ -77,6 +101,11 @@ impl Scope<'_> {
         tribunal_oracles::SPECIFICATIONS.contains(&self.property())
     }
 
+    /// Whether a fault is known to have no part in the violation, because a slow reader has kept its pace during it.
+    pub(crate) fn rules_out(&self, fault: &Happened) -> bool {
+        self.slow_reader.as_ref().is_some_and(|slow| !slow.slowing_faults.contains(&fault.fault))
+    }
+
     /// Whether the scope has any part of the time from `since` until `until`.
     pub(crate) fn overlaps(&self, since: Time, until: Time) -> bool {
         since <= self.to && self.from <= until
@@ -92,6 +121,13 @@ impl<'r> FinishedRun<'r> {
     /// The fault that has most likely caused a violation.
     pub(crate) fn closest_fault(&self, scope: &Scope<'_>) -> Option<&'r Happened> {
         self.faults_in(scope).next()
+    }
+
+    /// The time in which a fault can hold up a reader: until the cluster has recovered, or the group has replaced a member.
+    pub(crate) fn time_of_effect(&self, fault: &Happened, group: Option<&Group>) -> Range<Time> {
+        let is_hit = |group: &&Group| fault.nodes.iter().any(|node| self.membership(*node) == Some(&group.group));
+        let replaced = group.filter(is_hit).map_or(fault.began, |group| fault.began + group.session_timeout);
+        fault.began..fault.ended.unwrap_or(fault.began).max(replaced) + AFTERMATH
     }
 
     /// The class of a violation, which says what it means to the users of the cluster.

@@ -16,6 +16,8 @@ pub(crate) enum Setting {
     OffsetsMinInsync,
     Replication,
     Flush,
+    /// The number of a group's members. Kafka has no name for it, so it has that of the scenario's key.
+    Members,
     GroupSession,
     BrokerSession,
     RequestTimeout,
@@ -24,7 +26,7 @@ pub(crate) enum Setting {
 
 impl Setting {
     /// Each setting with Kafka's name, in the order of the variants.
-    pub(crate) const NAMES: [(Setting, &str); 15] = [
+    pub(crate) const NAMES: [(Setting, &str); 16] = [
         (Setting::InFlight, "max.in.flight.requests.per.connection"),
         (Setting::BatchSize, "batch.size"),
         (Setting::BufferMemory, "buffer.memory"),
@@ -36,6 +38,7 @@ impl Setting {
         (Setting::OffsetsMinInsync, "__consumer_offsets:min.insync.replicas"),
         (Setting::Replication, "replication.factor"),
         (Setting::Flush, "flush.messages"),
+        (Setting::Members, "members"),
         (Setting::GroupSession, "session.timeout.ms"),
         (Setting::BrokerSession, "broker.session.timeout.ms"),
         (Setting::RequestTimeout, "request.timeout.ms"),

@@ -9,9 +9,11 @@
 //! | faults, recoveries and writes | `moves.rs` |
 //! | the cluster after each of them | `situation.rs`, `settle.rs` |
 //! | its logs and roles, and the harm that they show | `view.rs` |
+//! | what a move has changed, in words | `effects.rs` |
 //! | the situations and moves that need no second look | `explored.rs` |
 //! | the order and the limits of the search | `search.rs` |
 
+mod effects;
 mod explored;
 mod moves;
 mod search;

@@ -62,6 +62,8 @@ pub struct Counterexample {
     pub start: Vec<String>,
     /// The steps.
     pub steps: Vec<Step>,
+    /// The harm after the last step, in a sentence that names its records.
+    pub harm: String,
 }
 
 /// A move with its effects.
@@ -71,6 +73,8 @@ pub struct Step {
     pub action: Move,
     /// The broker that leads before it.
     pub leader: Option<u8>,
+    /// The elections, truncations and acknowledgements that follow from it, a sentence each.
+    pub effects: Vec<String>,
     /// The messages that have changed something.
     pub messages: Vec<Sent>,
     /// Each broker, the controller and the producer after it, in words.
@@ -186,7 +190,7 @@ impl Search {
             self.states += 1;
             for answer in answers.iter_mut().filter(|one| one.counterexample.is_none() && view.shows(one.harm, scope)) {
                 answer.needs_faults = cost.faults;
-                answer.counterexample = Some(self.follow(&path, cost, scope)?);
+                answer.counterexample = Some(self.follow(&path, cost, scope, answer.harm)?);
             }
             for next in self.partition.moves(&now, &view, scope) {
                 let Some(faults_left) = self.most_faults(cost).checked_sub(cost.after(next).faults) else { continue };
@@ -207,16 +211,19 @@ impl Search {
         if cost.begins_empty { self.limits.faults.min(FAULTS_FROM_EMPTY) } else { self.limits.faults }
     }
 
-    fn follow(&self, path: &[Move], cost: Cost, scope: Scope) -> Result<Counterexample, Arc<Violation>> {
+    fn follow(&self, path: &[Move], cost: Cost, scope: Scope, harm: Harm) -> Result<Counterexample, Arc<Violation>> {
         let Cost { faults, begins_empty, .. } = cost;
         let start = if begins_empty { &self.empty } else { &self.written };
         let (mut now, mut steps) = (Situation::clone(start), Vec::new());
         for &action in path {
-            let leader = self.partition.view(&now).leader;
+            let before = self.partition.view(&now);
             let mut messages = Vec::new();
             now = self.partition.after(&now, (action, scope), Some(&mut messages))?;
-            steps.push(Step { action, leader, messages, states: self.partition.view(&now).in_words() });
+            let after = self.partition.view(&now);
+            let effects = after.effects_since(&before);
+            steps.push(Step { action, leader: before.leader, effects, messages, states: after.in_words() });
         }
-        Ok(Counterexample { faults, begins_empty, start: self.partition.view(start).in_words(), steps })
+        let harm = self.partition.view(&now).harm_in_words(harm);
+        Ok(Counterexample { faults, begins_empty, start: self.partition.view(start).in_words(), steps, harm })
     }
 }

@@ -108,7 +108,7 @@ impl Partition {
 }
 
 impl Broker {
-    fn records(&self) -> impl Iterator<Item = u8> {
+    pub(super) fn records(&self) -> impl Iterator<Item = u8> {
         self.log.iter().map(|(number, _)| *number)
     }
 
@@ -126,7 +126,7 @@ impl Broker {
     }
 }
 
-fn records(numbers: impl Iterator<Item = u8>) -> String {
+pub(super) fn records(numbers: impl Iterator<Item = u8>) -> String {
     Vec::from_iter(numbers.map(|number| format!("r{number}"))).join(" ")
 }
 

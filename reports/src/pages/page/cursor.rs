@@ -123,11 +123,15 @@ impl WrongStep {
 /// The id of the broker whose state is wrong, for a violation that was seen at `event`.
 ///
 /// One broker's step may reveal the wrong state of another, so the brokers that the violation's text names come first. The
-/// broker that took the step counts if it is among them, or if the text names none.
+/// broker that took the step counts if it is among them, or if the text names none. A leader that raises its high watermark
+/// always counts: it has committed too early, and the replica that lacks the records has done nothing wrong.
 fn wrong_broker(violation: &ViolationRecord, event: u64, data: &Data) -> Option<u32> {
     let broker_id = |name: &str| data.brokers().find(|node| node.name == name).map(|node| node.id);
     let step = violation.chain.iter().rfind(|step| step.event == event);
     let acting_broker = step.and_then(|step| broker_id(&step.node));
+    if step.is_some_and(|step| step.raises_high_watermark()) {
+        return acting_broker;
+    }
     let words = violation.detail.split([' ', ',', '\'']);
     let named_brokers = Vec::from_iter(words.filter_map(broker_id));
     let is_acting_named = acting_broker.is_some_and(|id| named_brokers.contains(&id));

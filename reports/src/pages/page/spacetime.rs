@@ -4,10 +4,11 @@ use serde::Serialize;
 use tribunal_contract::{NodeId, SortedMap, StableSort};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
+use crate::ViolationRecord;
 use crate::figures::causal::CausalGraph;
 use crate::figures::data::Data;
 use crate::figures::excerpts::{self, Excerpts};
-use crate::figures::operations::{is_internal, partition_order};
+pub(super) use crate::figures::focus::named_partition;
 use crate::figures::series::Series;
 use crate::files::chain::ChainStep;
 
@@ -36,6 +37,8 @@ pub(super) struct SpaceTime {
 #[derive(Clone, Debug, Serialize)]
 struct Part {
     title: String,
+    /// The partition whose leader epochs colour the lanes.
+    partition: Option<String>,
     from: f64,
     to: f64,
     /// The time at which its subject was seen, in seconds.
@@ -62,7 +65,14 @@ struct Subject<'d> {
     focus_s: Option<f64>,
     word: &'static str,
     partition: Option<String>,
-    chain: &'d [ChainStep],
+    /// `None` if the part shows a fault, or the beginning.
+    violation: Option<&'d ViolationRecord>,
+}
+
+impl Subject<'_> {
+    fn chain(&self) -> &[ChainStep] {
+        self.violation.map_or(&[], |violation| &violation.chain)
+    }
 }
 
 impl SpaceTime {
@@ -104,10 +114,11 @@ impl SpaceTime {
     }
 }
 
-/// The subject of each window: the first violation, then the faults in the order of time, or else the beginning.
+/// The subject of each window: the violation of the main finding, then the faults in the order of time, or else the beginning.
 fn subjects<'d>(data: &'d Data, excerpts: &Excerpts) -> Vec<Subject<'d>> {
     let end_s = data.run.end_s;
-    let mut violation = data.verdict.violations.first();
+    let focus = &excerpts.focus;
+    let mut violation = focus.violation(data);
     let mut faults = data.faults.iter().filter(|fault| fault.happened());
     let mut all = Vec::new();
     for window in &excerpts.windows {
@@ -117,16 +128,18 @@ fn subjects<'d>(data: &'d Data, excerpts: &Excerpts) -> Vec<Subject<'d>> {
             to_s: window.times.end().min(end_s),
             focus_s: None,
             word: "",
-            partition: data.replicas.partitions.first().cloned(),
-            chain: &[],
+            partition: focus.partition.as_ref().or(data.replicas.partitions.first()).cloned(),
+            violation: None,
         };
         if let Some(violation) = violation.take() {
             let focus_s = excerpts::time_of_violation(violation, end_s);
-            subject.title = format!("{} at {:.3} s", violation.property, crate::Step::cut_time(focus_s));
+            let named = named_partition(&violation.detail, data);
+            let place = named.map_or(String::new(), |name| format!(" in {name}"));
+            subject.title = format!("{}{place} at {:.3} s", violation.property, crate::Step::cut_time(focus_s));
             subject.focus_s = Some(focus_s);
             subject.word = "violation";
-            subject.partition = partition_in(&violation.detail, data);
-            subject.chain = &violation.chain;
+            subject.partition = named.cloned().or(subject.partition);
+            subject.violation = Some(violation);
         } else if let Some(fault) = faults.next() {
             subject.title = format!("{} at {:.3} s", fault.title(), fault.began_s);
             subject.focus_s = Some(fault.began_s);
@@ -140,15 +153,6 @@ fn subjects<'d>(data: &'d Data, excerpts: &Excerpts) -> Vec<Subject<'d>> {
 /// The partition that a sentence names, or else the first one.
 pub(super) fn partition_in(detail: &str, data: &Data) -> Option<String> {
     named_partition(detail, data).or(data.replicas.partitions.first()).cloned()
-}
-
-/// The first partition of the run that a sentence names.
-pub(super) fn named_partition<'d>(detail: &str, data: &'d Data) -> Option<&'d String> {
-    let is_of_name = |c: char| c.is_alphanumeric() || "._-/".contains(c);
-    // A name ends with its number, which punctuation may follow.
-    let words = detail.split(|c| !is_of_name(c)).map(|word| word.trim_end_matches(|c: char| !c.is_ascii_digit()));
-    let named = words.filter_map(|word| data.replicas.of_partition(word).first()).map(|replica| &replica.partition);
-    named.min_by_key(|name| (is_internal(name), partition_order(name)))
 }
 
 fn seconds(data: &Data, event: &TraceEvent) -> f64 {
@@ -174,6 +178,7 @@ impl Maker<'_> {
         let first_s = cut.events.first().map_or(self.subject.from_s, |event| seconds(self.data, event));
         Part {
             title: self.subject.title.clone(),
+            partition: self.subject.partition.clone(),
             from: first_s.max(self.subject.from_s),
             to: self.subject.to_s.max(first_s + 0.001),
             focus: self.subject.focus_s,
@@ -202,13 +207,10 @@ impl Maker<'_> {
     /// The weight of each event of `cut`: [`ON_CHAIN`], [`IN_CONE`] or 0. All are 0 unless the part shows a violation.
     fn weights(&self, cut: &Trace, graph: &CausalGraph) -> Vec<u8> {
         let mut weights = vec![0; cut.events.len()];
-        if self.subject.word != "violation" {
-            return weights;
-        }
-        let Some(violation) = self.data.verdict.violations.first() else { return weights };
+        let Some(violation) = self.subject.violation else { return weights };
         let index_of = |seq: u64| cut.events.iter().position(|event| event.seq == seq && event.kind.is_event());
         // A step outside the part has no index.
-        let steps: Vec<Option<usize>> = self.subject.chain.iter().map(|step| index_of(step.event)).collect();
+        let steps: Vec<Option<usize>> = self.subject.chain().iter().map(|step| index_of(step.event)).collect();
         let last_step = steps.iter().rev().find_map(|index| *index);
         if let Some(seen_at) = violation.event.and_then(index_of).or(last_step) {
             for index in graph.cone(seen_at) {
@@ -336,6 +338,6 @@ impl Maker<'_> {
             let lane = self.named(&step.node).map_or(-1, i64::from);
             (lane, micros(step.time_s), format!("{} {}", step.node, step.text))
         };
-        self.subject.chain.iter().map(step).collect()
+        self.subject.chain().iter().map(step).collect()
     }
 }

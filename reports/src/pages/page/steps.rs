@@ -4,10 +4,10 @@ use std::path::Path;
 
 use maud::{Html, html};
 
-use super::html::joined;
+use super::html::{href, joined};
 use super::{Section, page_of_charts};
 use crate::ReportError;
-use crate::files::steps::Steps;
+use crate::files::steps::{StepRecord, Steps};
 
 /// The distance between two nodes and between two messages of the diagram, in pixels.
 const LANE: usize = 150;
@@ -16,36 +16,56 @@ const ROW: usize = 26;
 const LETTERS_OF_A_LANE: usize = 19;
 
 impl Steps {
-    /// Writes a page that shows only these steps, and begins with a title and these paragraphs.
+    /// Writes a page that shows only these steps, and begins with a title and these paragraphs. It links to
+    /// `scenario`, which is a file in its own folder.
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn write_page(&self, path: &Path, title: &str, paragraphs: &[String]) -> Result<(), ReportError> {
-        crate::files::whole_file::write(path, page(self, title, paragraphs)).map_err(ReportError::io(path))
+    pub fn write_page(
+        &self,
+        path: &Path,
+        title: &str,
+        paragraphs: &[String],
+        scenario: &Path,
+    ) -> Result<(), ReportError> {
+        let scenario = path.parent().and_then(|folder| href(scenario, folder));
+        crate::files::whole_file::write(path, page(self, title, paragraphs, scenario.as_deref()))
+            .map_err(ReportError::io(path))
     }
 }
 
-fn page(steps: &Steps, title: &str, paragraphs: &[String]) -> String {
+fn page(steps: &Steps, title: &str, paragraphs: &[String], scenario: Option<&str>) -> String {
     let head = html! {
         h1 { (title) }
         @for text in paragraphs { p { (text) } }
         (faults(steps))
+        @if let Some(address) = scenario { p { a href=(address) { "The scenario" } " repeats these steps with " code { "tribunal run" } "." } }
     };
     page_of_charts(title, &head, &sections(steps), &[], None)
 }
 
-/// The steps that are faults, for the top of a page.
+/// The steps that are faults or have effects, and the harm, for the top of a page.
 pub(super) fn faults(steps: &Steps) -> Html {
-    let faults = Vec::from_iter((1_usize..).zip(&steps.steps).filter(|(_, step)| step.is_fault));
-    if faults.is_empty() {
+    let has_consequences = |step: &StepRecord| !step.effects.is_empty() || step.harm.is_some();
+    let numbered = (1_usize..).zip(&steps.steps);
+    let notable = Vec::from_iter(numbered.filter(|(_, step)| step.is_fault || has_consequences(step)));
+    if notable.is_empty() {
         return Html::default();
     }
+    let title = if steps.steps.iter().any(has_consequences) { "What happens" } else { "Faults" };
     html! {
         div class="violation" {
-            p { strong { "Faults" } }
+            p { strong { (title) } }
             ol class="cause" {
-                @for (number, step) in faults {
-                    li { a href={ "#step-" (number) } { "step " (number) } span { (step.text) } }
+                @for (number, step) in notable {
+                    li {
+                        a href={ "#step-" (number) } { "step " (number) }
+                        span {
+                            (step.text)
+                            @for effect in &step.effects { br; "→ " (effect) }
+                            @if let Some(harm) = &step.harm { br; strong { "→ " (harm) } }
+                        }
+                    }
                 }
             }
         }
@@ -71,8 +91,8 @@ fn table(steps: &Steps) -> Html {
             tbody {
                 @for (index, step) in steps.steps.iter().enumerate() {
                     @let before = steps.steps[..index].last();
-                    tr id={ "step-" (index + 1) } class=[step.is_fault.then_some("fault")] {
-                        td { span { (index + 1) ". " (step.text) } }
+                    tr id={ "step-" (index + 1) } class=[(step.is_fault || step.harm.is_some()).then_some("fault")] {
+                        td { span { (index + 1) ". " (step.text) @if let Some(harm) = &step.harm { br; "→ " (harm) } } }
                         @for (node, state) in step.states.iter().enumerate() {
                             @let is_same = before.is_some_and(|before| before.states.get(node) == Some(state));
                             td class=[is_same.then_some("same")] { span { (lines(state)) } }

@@ -65,6 +65,7 @@ mod settled;
 mod side_effects;
 mod simulated_brokers;
 mod stall_causes;
+mod steps;
 mod stops;
 mod support;
 mod tolerance;

@@ -32,6 +32,28 @@ fn each_counterexample_of_a_topic_shows_as_a_scenario() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn the_pages_of_a_check_show_each_harm_and_link_to_its_files() {
+    let folder = scratch("tolerance-pages");
+    fs::write(folder.join("s.toml"), "name = 's'\ntopic = [{ name = 't', replication = 3, min_insync = 2 }]\n")
+        .unwrap();
+    let done = tribunal(&folder, &["check", "s.toml"]);
+    assert_eq!(done.status.code(), Some(0), "{}", err(&done));
+    let pages: [(&str, &[&str]); 4] = [
+        ("s/lost.html", &["broker 3 is elected with an empty log", "broker 2 truncates its log", "lost: r1"]),
+        ("s/skipped.html", &["__consumer_offsets/0 with an empty log", "past offsets 30 to", "harm: a group skipped"]),
+        ("s/commit-lost.html", &["gets offsets 0 to 29 again", "resumed at offset 0", "href=\"./commit-lost.toml\""]),
+        ("check.html", &[">tolerates<", ">1 fault<", "./s/lost.toml", "href=\"#defect-0\"", "browse/KAFKA-12207"]),
+    ];
+    for (name, parts) in pages {
+        let page = fs::read_to_string(folder.join("target/tribunal/check").join(name)).unwrap();
+        for part in parts {
+            assert!(page.contains(part), "{name}: {part}");
+        }
+    }
+}
+
+#[test]
 #[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_exit_code_follows_the_tolerated_faults_and_the_limit() {
     let folder = scratch("tolerated");

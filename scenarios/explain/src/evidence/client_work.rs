@@ -3,6 +3,8 @@
 use tribunal_common::{ClientObs, TopicIdPartition};
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time};
 
+use super::pace::Pace;
+
 /// Shorter ones are forgotten when they end.
 pub(crate) const NOTICEABLE: Span = Span::from_millis(500);
 
@@ -36,6 +38,8 @@ pub(crate) struct ClientWork {
     /// Each member of a group, with the poll that it works on.
     members: IndexedMap<NodeId, Option<Poll>>,
     long_polls: Vec<Poll>,
+    /// The totals of all polls and writes, however short.
+    pub(crate) pace: Pace,
 }
 
 impl ClientWork {
@@ -43,10 +47,19 @@ impl ClientWork {
     pub(crate) fn observe(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
         match obs {
             ClientObs::PartitionsAssigned { .. } => _ = self.members.entry(node).or_default(),
+            ClientObs::Acknowledged { partition, .. } => self.pace.acknowledged(at, *partition),
+            ClientObs::Assigned { partition, .. } if !self.members.contains_key(&node) => {
+                self.pace.assigned(node, *partition);
+            }
             ClientObs::Polled { .. } => match self.members.get_mut(&node) {
                 Some(Some(poll)) if poll.at == at => poll.records += 1,
-                Some(poll) => *poll = Some(Poll { member: node, at, records: 1, ended: None }),
-                None => {}
+                Some(poll) => {
+                    let unfinished = poll.replace(Poll { member: node, at, records: 1, ended: None });
+                    if let Some(unfinished) = unfinished {
+                        self.pace.processed(unfinished.at..unfinished.at, node, unfinished.records);
+                    }
+                }
+                None => self.pace.polled(at, node),
             },
             ClientObs::Processed { .. } => self.end_poll(at, node),
             ClientObs::Send { partition, .. } => {
@@ -65,8 +78,11 @@ impl ClientWork {
     }
 
     pub(crate) fn end_poll(&mut self, at: Time, node: NodeId) {
-        let long = self.members.get_mut(&node).and_then(Option::take).filter(|poll| poll.at + NOTICEABLE <= at);
-        self.long_polls.extend(long.map(|poll| Poll { ended: Some(at), ..poll }));
+        let Some(poll) = self.members.get_mut(&node).and_then(Option::take) else { return };
+        self.pace.processed(poll.at..at, node, poll.records);
+        if poll.at + NOTICEABLE <= at {
+            self.long_polls.push(Poll { ended: Some(at), ..poll });
+        }
     }
 
     fn end_transaction(&mut self, at: Time, node: NodeId) {

@@ -6,6 +6,7 @@ use tribunal_sim::Lifecycle;
 
 use super::apps::AppChange;
 use super::client_work::ClientWork;
+use super::members::Members;
 use super::produce_log::ProduceLog;
 
 /// A client's repeated error is noted once in this time.
@@ -37,6 +38,8 @@ pub struct Events {
     /// When each controller became active.
     controllers: Vec<(Time, NodeId)>,
     pub(crate) work: ClientWork,
+    /// The members of groups, and their removals.
+    pub members: Members,
     /// The requests around slow sends.
     pub produces: ProduceLog,
     /// The stops and starts of the instances of apps.
@@ -52,6 +55,10 @@ impl Events {
     /// Notes an observation of a node, if a finding may need it. `before` is the state of a partition that the observation replaces.
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, before: Option<&PartitionState>) {
         match obs {
+            Obs::Client(client @ ClientObs::PartitionsAssigned { member, .. }) => {
+                self.members.identify(member, node);
+                self.work.observe(at, node, client);
+            }
             Obs::Client(client) => self.work.observe(at, node, client),
             Obs::Appended { log, .. } => self.produces.appended(at, node, *log),
             Obs::ControllerActive { .. } => self.controllers.push((at, node)),

@@ -5,9 +5,9 @@ use tribunal_contract::Time;
 use tribunal_language::Group;
 use tribunal_model::{Entity, LostRecords, Measure, Measured, Property, PropertyKind, Violation};
 
-use crate::evidence::{Failure, LOST_FILE, REFUSED};
+use crate::evidence::{Failure, LOST_FILE, REFUSED, Timeout};
 use crate::finished_run::FinishedRun;
-use crate::scope::{Class, Scope};
+use crate::scope::{Class, Scope, SlowReader};
 
 /// The properties that are about a group, even if their violation names none.
 const OF_READERS: [Property; 5] = [
@@ -33,8 +33,22 @@ impl<'r> FinishedRun<'r> {
         let class = self.class(violation);
         let Bounds { partition, from, to } = self.bounds(failure, class);
         let group = self.group(violation, class, partition);
-        let mut scope =
-            Scope { violation, detail, chain, event, class, partition, group, from, to, faults: Vec::new() };
+        let mut scope = Scope {
+            violation,
+            detail,
+            chain,
+            event,
+            class,
+            partition,
+            group,
+            from,
+            to,
+            faults: Vec::new(),
+            slow_reader: None,
+        };
+        if let Some(slow) = self.slow_reader(&scope) {
+            return self.scope_of_slow_reader(scope, slow);
+        }
 
         // The story of one record bounds the scope better than a chain that may go back to the start.
         let story = if reads_record { self.log_steps(&scope) } else { Vec::new() };
@@ -44,8 +58,19 @@ impl<'r> FinishedRun<'r> {
         // A history's anomaly is found at the end of the run, whereas most invariants break soon after their fault.
         let is_found_late =
             class == Class::Loss || class.is_wait() || violation.property.kind() == PropertyKind::Validation;
-        let likely_time_of_cause = story_begins.unwrap_or(if is_found_late { from } else { to });
+        let outlasts_violation = self.end_of_abandoned_session(violation).is_some();
+        let likely_time_of_cause = story_begins.unwrap_or(if is_found_late || outlasts_violation { from } else { to });
         scope.faults = self.possible_causes(&scope, likely_time_of_cause);
+        scope
+    }
+
+    /// The scope of a violation that a slow reader explains. It has the time in which that reader fell behind, and no partition
+    /// unless the violation names one.
+    fn scope_of_slow_reader(&self, scope: Scope<'r>, slow: SlowReader<'r>) -> Scope<'r> {
+        let from = slow.growth.start;
+        let (partition, to) = (scope.violation.partition, scope.violation.at);
+        let mut scope = Scope { partition, group: slow.group, from, to, slow_reader: Some(slow), ..scope };
+        scope.faults = self.possible_causes(&scope, from);
         scope
     }
 
@@ -61,8 +86,28 @@ impl<'r> FinishedRun<'r> {
         }
         match self.missed(violation) {
             Some(missed) => self.bounds_of_missed_objective(violation, missed, class),
-            None => of_chain,
+            None => match self.end_of_abandoned_session(violation) {
+                Some(expired) => Bounds { from: violation.at, to: expired, ..of_chain },
+                None => of_chain,
+            },
         }
+    }
+
+    /// For a member that has closed without leaving its group: when the coordinator has ended its session. The harm lasts until then.
+    fn end_of_abandoned_session(&self, violation: &Violation) -> Option<Time> {
+        if violation.property != Property::ServedInTime {
+            return None;
+        }
+        let node = violation.node?;
+        let group = self.group_named(self.membership(node)?)?;
+        let members = &self.events.members;
+        let mut later = members.removals.iter().filter(|removal| removal.at >= violation.at);
+        let removal = later.find(|removal| members.node(&removal.member) == Some(node))?;
+        let session = match removal.timeout {
+            Timeout::ClassicSession(timeout) => timeout,
+            Timeout::ConsumerSession | Timeout::Rebalance => group.session_timeout,
+        };
+        (removal.at <= violation.at + session).then_some(removal.at)
     }
 
     /// From the first until the last known step that led to a violation.

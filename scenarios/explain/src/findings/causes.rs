@@ -31,7 +31,7 @@ impl FinishedRun<'_> {
 
     /// Whether a fault began before a violation, took effect, and hit something that has a part in the violation.
     fn can_have_caused(&self, scope: &Scope<'_>, fault: &Happened) -> bool {
-        if fault.began > scope.to || fault.is_left_out() {
+        if fault.began > scope.to || fault.is_left_out() || scope.rules_out(fault) {
             return false;
         }
         // A fault has missed only if it has also hit no machine. An app that is down is no target, but its host can still lose power.

@@ -1,6 +1,9 @@
 //! The first line of a finding, which says what the harm is.
 
-use tribunal_contract::SortedSet;
+use std::cmp::Reverse;
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{SortedSet, StableSort};
 use tribunal_model::{LostRecords, Measure, Measured, Property};
 use tribunal_reports::words::{count, duration, list};
 use tribunal_reports::{Finding, KeyFigures, thousands};
@@ -9,6 +12,11 @@ use super::sentences::sentence;
 use crate::finished_run::FinishedRun;
 use crate::harm::LOSSES;
 use crate::scope::{Class, Scope};
+
+/// A headline names this many partitions.
+const MOST_NAMED: usize = 5;
+/// The details list this many partitions, and add up the rest.
+const MOST_LISTED: usize = 100;
 
 impl FinishedRun<'_> {
     /// The first line of the finding for some violations, of which `lead` is the one that its steps explain. `None` where the
@@ -42,10 +50,9 @@ impl FinishedRun<'_> {
     /// The sentence for the property of `lead`, with the partitions and the number of cases in which it was violated.
     fn property_headline(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
         let property = lead.property();
-        let of_property = violations.iter().filter(|scope| scope.property() == property);
-        let partitions = SortedSet::from_iter(of_property.map(|scope| scope.violation.partition));
+        let partitions = partitions_of(property, violations);
         let cases = partitions.iter().filter_map(|id| self.measures.cases.get(&(property, *id))).sum::<u64>().max(1);
-        let names = list(partitions.iter().flatten().map(|id| self.place(*id)));
+        let names = self.places(&partitions.iter().flatten().copied().collect());
         let place = if names.is_empty() { "a partition" } else { &names };
         let group = lead.group.map_or("a group".to_owned(), |group| format!("group {}", group.group));
         match property {
@@ -53,7 +60,9 @@ impl FinishedRun<'_> {
                 "{group} does not catch up, and a member needs longer than max.poll.interval.ms for one poll"
             )),
             // The usual sentences of these two speak of faults that have ended.
-            Property::GroupStuck if self.faults.is_empty() => Some(format!("{group} does not catch up")),
+            Property::GroupStuck if self.faults.is_empty() || lead.slow_reader.is_some() => {
+                Some(format!("{group} does not catch up"))
+            }
             Property::NoProgress if self.faults.is_empty() => None,
             Property::RetainedAsSet if lead.violation.needs_named_excuse() => {
                 let records = count(cases, "acknowledged record");
@@ -65,8 +74,7 @@ impl FinishedRun<'_> {
 
     /// Says how many acknowledged records these violations have lost, and from which partitions.
     fn loss_headline(&self, violations: &[Scope<'_>]) -> String {
-        let of_losses = violations.iter().filter(|scope| scope.class == Class::Loss);
-        let partitions = SortedSet::from_iter(of_losses.filter_map(|scope| scope.partition));
+        let partitions = partitions_with_losses(violations);
         let losses = Vec::from_iter(partitions.iter().filter_map(|id| self.measures.losses.get(id)));
         let lost: u64 = losses.iter().map(|loss| loss.count).sum();
         let offsets = match losses[..] {
@@ -75,8 +83,45 @@ impl FinishedRun<'_> {
         };
         let acknowledged = count(self.measures.acknowledged, "acknowledged record");
         let were = if lost == 1 { "was" } else { "were" };
-        let places = list(partitions.iter().map(|id| self.place(*id)));
+        let places = self.places(&partitions);
         format!("{} of {acknowledged} {were} lost from {places}{offsets}", thousands(lost))
+    }
+
+    /// The names of partitions, or their number and their topics if they are too many for a headline.
+    fn places(&self, partitions: &SortedSet<TopicIdPartition>) -> String {
+        if partitions.len() <= MOST_NAMED {
+            return list(partitions.iter().map(|id| self.place(*id)));
+        }
+        let topics = SortedSet::from_iter(partitions.iter().filter_map(|id| self.names.of_topic(*id)));
+        format!("{} of {}", count(partitions.len() as u64, "partition"), list(topics))
+    }
+
+    /// The line that divides a harm among its partitions, the worst first. `None` if the headline says as much.
+    pub(super) fn harm_by_partition(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
+        let mut counts = Vec::new();
+        let (counted, most_in_headline) = if lead.class == Class::Loss {
+            for id in partitions_with_losses(violations).iter() {
+                counts.extend(self.measures.losses.get(id).map(|loss| (*id, loss.count)));
+            }
+            ("lost records", 1)
+        } else {
+            for id in partitions_of(lead.property(), violations).iter().flatten() {
+                counts.push((*id, self.measures.cases.get(&(lead.property(), Some(*id))).copied().unwrap_or(1)));
+            }
+            ("cases", MOST_NAMED)
+        };
+        if counts.len() <= most_in_headline {
+            return None;
+        }
+        counts.stable_sort_by_key(|(_, number)| Reverse(*number));
+        let (listed, rest) = counts.split_at(counts.len().min(MOST_LISTED));
+        let mut parts =
+            Vec::from_iter(listed.iter().map(|(id, number)| format!("{} in {}", thousands(*number), self.place(*id))));
+        if !rest.is_empty() {
+            let sum = thousands(rest.iter().map(|(_, number)| number).sum());
+            parts.push(format!("{sum} in {}", count(rest.len() as u64, "more partition")));
+        }
+        Some(format!("{counted}: {}", parts.join(" · ")))
     }
 
     /// Adds the run's whole loss to the first line of each finding that has only a part of it, and to that of the first finding.
@@ -101,6 +146,7 @@ impl FinishedRun<'_> {
         let [value, allowed] = value_and_limit(missed);
         let place = lead.partition.map_or("a partition".to_owned(), |id| self.place(id));
         let reader = match lead.group {
+            _ if let Some(slow) = &lead.slow_reader => slow.name.clone(),
             Some(group) if !lead.violation.subjects.is_empty() => format!("group {}", group.group),
             _ => "a consumer".to_owned(),
         };
@@ -114,6 +160,15 @@ impl FinishedRun<'_> {
         };
         format!("{harm}; the objective is {allowed}")
     }
+}
+
+fn partitions_with_losses(violations: &[Scope<'_>]) -> SortedSet<TopicIdPartition> {
+    violations.iter().filter(|scope| scope.class == Class::Loss).filter_map(|scope| scope.partition).collect()
+}
+
+/// The partitions in which a property is violated. `None` stands for violations without one.
+fn partitions_of(property: Property, violations: &[Scope<'_>]) -> SortedSet<Option<TopicIdPartition>> {
+    violations.iter().filter(|scope| scope.property() == property).map(|scope| scope.violation.partition).collect()
 }
 
 fn is_about_loss(finding: &Finding) -> bool {

@@ -54,7 +54,7 @@ impl FinishedRun<'_> {
         } else {
             format!("the longest consumer stall: a record of {place} waited for {length}")
         };
-        let (steps, settings) = self.steps(&scope, None);
+        let (steps, settings) = self.steps(&scope, None, &[]);
         Some(Finding { harm, steps, settings, partition: Some(place), ..Finding::default() })
     }
 }

@@ -8,6 +8,7 @@ mod causes;
 mod headline;
 mod longest_wait;
 mod sentences;
+mod slow_reader;
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort, Time};
 use tribunal_model::Property;
@@ -23,6 +24,9 @@ pub const MOST_TRACED: usize = 8;
 
 /// A finding quotes this many of the first wrong steps.
 const MOST_DETAILS: usize = 3;
+
+/// A finding has a step for this many further partitions. With its own, those are as many as a headline names.
+const MOST_REPEATS: usize = 4;
 
 impl<'r> FinishedRun<'r> {
     /// One finding for each cause of the violations that fail the run, the worst harm first.
@@ -55,8 +59,9 @@ impl<'r> FinishedRun<'r> {
         let mut details = distinct_details([lead].into_iter().chain(shown_steps).chain(missed_objectives));
         // Without a headline of its own, the leading violation's detail takes that place.
         let harm = self.headline(lead, violations).unwrap_or_else(|| details.remove(0));
+        details.extend(self.harm_by_partition(lead, violations));
 
-        let (steps, settings) = self.steps(lead, first_wrong);
+        let (steps, settings) = self.steps(lead, first_wrong, &repeats(lead, violations));
         Finding {
             harm,
             steps,
@@ -64,6 +69,7 @@ impl<'r> FinishedRun<'r> {
             details,
             properties: property_names(violations),
             partition: lead.partition.filter(|id| id.partition >= 0).map(|id| self.names.of_partition(id)),
+            slow_group: lead.slow_reader.as_ref().and(lead.group).map(|group| group.group.clone()),
             line: self.closest_fault(lead).and_then(|fault| self.line(fault)),
             ..Finding::default()
         }
@@ -144,6 +150,16 @@ fn leading_violation<'s, 'r>(violations: &'s [Scope<'r>], first_wrong: Option<&S
     let Some(first_wrong) = first_wrong else { return worst };
     let fits = |scope: &&Scope<'_>| scope.property() == worst.property() && scope.partition == first_wrong.partition;
     violations.iter().find(fits).unwrap_or(worst)
+}
+
+/// The first violation in each of a few other partitions in which the brokers have repeated the wrong step of `lead`.
+fn repeats<'s, 'r>(lead: &Scope<'_>, violations: &'s [Scope<'r>]) -> Vec<&'s Scope<'r>> {
+    if !lead.is_wrong_step() || lead.partition.is_none() {
+        return Vec::new();
+    }
+    let mut seen = SortedSet::from_iter([lead.partition]);
+    let of_property = violations.iter().filter(|scope| scope.property() == lead.property());
+    of_property.filter(|scope| seen.insert(scope.partition)).take(MOST_REPEATS).collect()
 }
 
 /// The names of the violated properties, each once.

@@ -1,7 +1,7 @@
 //! What each remedy edits in a scenario.
 
 use tribunal_common::FlushPolicy;
-use tribunal_language::{Acks, Commit, From};
+use tribunal_language::{Acks, Commit, From, Workload};
 
 use super::edit::{Edit, Place};
 use super::list::Remedy;
@@ -13,7 +13,24 @@ impl Setup<'_> {
         let mut edits = Vec::from_iter(self.fixed_edit(remedy).filter(|edit| !edit.places.is_empty()));
         edits.extend(self.timeout_edits(remedy, strength));
         edits.extend(self.producer_edits(remedy, strength));
+        if remedy == Remedy::MoreMembers {
+            edits.extend(self.more_members(strength));
+        }
         edits
+    }
+
+    /// The edit that multiplies the members of the slow group, up to the number of its partitions. `None` if it has that many.
+    fn more_members(&self, strength: Strength) -> Option<Edit> {
+        let Strength::Factor(factor) = strength else { return None };
+        let (index, group) = self.workloads.iter().enumerate().find_map(|(index, workload)| match workload {
+            Workload::Group(group) if self.slow_group == Some(&group.group) => Some((index, group)),
+            _ => None,
+        })?;
+        let topics = self.topics.iter().filter(|topic| group.topics.contains(&topic.name));
+        let partitions: u64 = topics.map(|topic| u64::from(topic.partitions)).sum();
+        let members = partitions.min(u64::from(group.members) * factor);
+        let text = format!("{members} members");
+        (members > group.members.into()).then(|| Edit::new(vec![Place::Workload(index)], "members", members, text))
     }
 
     /// The edit of a remedy that sets a key to a fixed value, in the tables that lack it. `None` for any other remedy.

@@ -47,7 +47,9 @@ pub fn find<E>(
 /// The distinct plans with one remedy for a setting that has decided a step of a finding, the mildest edits first.
 fn edited_plans(plan: &Plan, finding: &Finding) -> Vec<EditedPlan> {
     let slow_topic = finding.partition.as_deref().and_then(|partition| partition.split('/').next());
-    let setup = Setup { cluster: &plan.cluster, topics: &plan.topics, workloads: &plan.workloads, slow_topic };
+    let slow_group = finding.slow_group.as_deref();
+    let setup =
+        Setup { cluster: &plan.cluster, topics: &plan.topics, workloads: &plan.workloads, slow_topic, slow_group };
     let deciding = Setting::NAMES.iter().filter(|(_, name)| finding.settings.iter().any(|own| own == name));
     let remedies = Vec::from_iter(deciding.flat_map(|(setting, _)| remedies_for(*setting)).copied());
 
@@ -80,6 +82,7 @@ fn remedies_for(setting: Setting) -> &'static [Remedy] {
         Setting::OffsetsMinInsync => &[Remedy::OffsetsMinInsync],
         Setting::Replication => &[Remedy::MoreReplicas],
         Setting::Flush => &[Remedy::Flush],
+        Setting::Members => &[Remedy::MoreMembers],
         Setting::GroupSession => &[Remedy::GroupSession],
         Setting::BrokerSession => &[Remedy::BrokerSession],
         Setting::RequestTimeout => &[Remedy::RequestTimeout],
@@ -107,6 +110,7 @@ fn describe(setup: &Setup<'_>, remedy: Remedy, edits: &[Edit]) -> String {
     list(edits.iter().take(shown).map(|edit| match edit.key {
         // Only one kind of table has these keys.
         Key::Own("acks" | "offsets_min_insync") => edit.as_written(),
+        Key::Own("members") => format!("{} for group {}", edit.as_written(), setup.slow_group.unwrap_or_default()),
         _ => format!("{} for {}", edit.as_written(), setup.names(&edit.places)),
     }))
 }

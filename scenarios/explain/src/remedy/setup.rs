@@ -22,12 +22,14 @@ pub struct Setup<'s> {
     pub(super) workloads: &'s [Workload],
     /// The topic whose sends were slow. Batches and buffers change only for its producers, or for all if it is `None`.
     pub(super) slow_topic: Option<&'s str>,
+    /// The group that is slower than its producers. No other group gets more members.
+    pub(super) slow_group: Option<&'s str>,
 }
 
 impl<'s> Setup<'s> {
     /// The tables of a scenario.
     pub fn of(Scenario { cluster, topics, workloads, .. }: &'s Scenario) -> Setup<'s> {
-        Setup { cluster, topics, workloads, slow_topic: None }
+        Setup { cluster, topics, workloads, slow_topic: None, slow_group: None }
     }
 
     /// Whether the user's platform lets a remedy change this part of the deployment.

@@ -19,6 +19,8 @@ pub(crate) struct Candidate {
     pub(crate) text: String,
     /// Whether it is a fault, and no reaction to one.
     pub(crate) is_fault: bool,
+    /// Whether it follows from a fault of its instant, if there is one. Any other reaction may be what has triggered that fault.
+    pub(crate) follows_fault: bool,
     /// The scenario's line with that fault.
     pub(crate) line: Option<u32>,
     /// The setting that has decided it.
@@ -29,7 +31,16 @@ pub(crate) struct Candidate {
 
 impl Candidate {
     pub(super) fn new(at: Time, weight: Weight, text: String) -> Candidate {
-        Candidate { at, weight, text, is_fault: false, line: None, setting: None, further_settings: Vec::new() }
+        Candidate {
+            at,
+            weight,
+            text,
+            is_fault: false,
+            follows_fault: false,
+            line: None,
+            setting: None,
+            further_settings: Vec::new(),
+        }
     }
 
     pub(super) fn essential(at: Time, text: String) -> Candidate {
@@ -43,6 +54,11 @@ impl Candidate {
     /// Names the setting that has decided this step, which makes it at least useful.
     pub(super) fn decided_by(self, setting: Setting) -> Candidate {
         Candidate { setting: Some(setting), weight: self.weight.max(Weight::Useful), ..self }
+    }
+
+    /// Marks this step as one that follows from a fault of its instant.
+    pub(super) fn following_fault(self) -> Candidate {
+        Candidate { follows_fault: true, ..self }
     }
 
     /// Whether this step has the time of another, and says all that the other does.

@@ -50,6 +50,16 @@ impl FinishedRun<'_> {
         }
     }
 
+    /// The one step for a violation that repeats the finding's own in another partition.
+    pub(super) fn repeat_step(&self, scope: &Scope<'_>) -> Option<Candidate> {
+        let place = self.place(scope.partition?);
+        let (at, what) = match scope.violation.cause.last() {
+            Some(act) => (act.at, self.noted_step(act, Weight::Essential).text),
+            None => (scope.violation.at, scope.detail.trim_start_matches(&format!("{place}: ")).to_owned()),
+        };
+        Some(Candidate::essential(at, format!("the same happens in {place}: {what}")))
+    }
+
     fn noted_step(&self, step: &CauseStep, weight: Weight) -> Candidate {
         Candidate::new(step.at, weight, format!("{} {}", self.names.of_node(step.node), step.text))
     }

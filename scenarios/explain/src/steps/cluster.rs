@@ -2,13 +2,13 @@
 
 use tribunal_common::{ClientObs, Obs, ObsKind};
 use tribunal_contract::{NodeId, SortedSet, Time};
-use tribunal_language::{Action, AtMost, Group, Protocol};
+use tribunal_language::{Action, AtMost};
 use tribunal_model::Property;
 use tribunal_protocol::ErrorCode;
-use tribunal_reports::words::count;
 
 use super::candidate::{Candidate, Weight};
-use super::leaders::{PROMPTLY, StateChange};
+use super::groups::rebalance_step;
+use super::leaders::StateChange;
 use crate::evidence::Happened;
 use crate::evidence::events::{Event, What};
 use crate::finished_run::{FinishedRun, just_before};
@@ -162,7 +162,7 @@ impl FinishedRun<'_> {
             Obs::BrokerFenced { broker, .. } => self.fencing_step(at, *broker, scope),
             Obs::RebalanceStarted { group, .. } | Obs::GenerationStarted { group, .. } if is_own_group(group) => {
                 if is_wait {
-                    self.rebalance_step(at, obs, scope)
+                    Some(rebalance_step(at, group, obs))
                 } else {
                     step(Weight::Minor)
                 }
@@ -220,44 +220,5 @@ impl FinishedRun<'_> {
         }
         let mut since_fault = self.events.observations().filter(|(seen, ..)| (fault.began..=at).contains(seen));
         since_fault.any(|(.., obs)| matches!(*obs, Obs::ControlledShutdown { broker, .. } if broker == id))
-    }
-
-    /// The step for the beginning or the end of a rebalance, with the session timeout if the group has waited for that.
-    fn rebalance_step(&self, at: Time, obs: &Obs, scope: &Scope<'_>) -> Option<Candidate> {
-        let group = scope.group?;
-        let name = &group.group;
-        let text = match obs {
-            Obs::GenerationStarted { members, .. } => {
-                format!("group {name} has a new assignment for {}", count(members.len() as u64, "member"))
-            }
-            _ => format!("group {name} begins a rebalance"),
-        };
-        let (_, members) = self.members.iter().find(|(own, _)| own == name)?;
-        let expired_member = self.faults_in(scope).find_map(|fault| {
-            let member = fault.nodes.iter().find(|node| members.contains(node))?;
-            (self.rebalance_after_session(group, fault.began)? == (at, obs)).then_some(*member)
-        });
-        let Some(member) = expired_member else { return Some(Candidate::useful(at, text)) };
-
-        let prefix = if group.protocol == Protocol::Classic { "" } else { "group.consumer." };
-        let timeout = Setting::GroupSession.millis(group.session_timeout);
-        let text = format!("{text}: the session of {} has expired ({prefix}{timeout})", self.names.of_node(member));
-        Some(Candidate::essential(at, text).decided_by(Setting::GroupSession))
-    }
-
-    /// The first rebalance of a group at about the time when the session of a member expires that has been silent since a time.
-    fn rebalance_after_session(&self, group: &Group, silent_since: Time) -> Option<(Time, &Obs)> {
-        let is_due = |at: Time| {
-            let silence = at.since(silent_since.min(at));
-            // The session runs from the last heartbeat before the silence.
-            silence + group.heartbeat_interval >= group.session_timeout && silence <= group.session_timeout + PROMPTLY
-        };
-        let is_rebalance = |obs: &Obs| match obs {
-            Obs::RebalanceStarted { group: name, .. } | Obs::GenerationStarted { group: name, .. } => {
-                **name == *group.group
-            }
-            _ => false,
-        };
-        self.events.observations().map(|(at, _, obs)| (at, obs)).find(|(at, obs)| is_due(*at) && is_rebalance(obs))
     }
 }

@@ -83,7 +83,7 @@ impl<'r> FinishedRun<'r> {
     }
 
     /// The downtimes that a fault has caused in brokers and in the clients of workloads. Those of apps are found from their signals.
-    fn downtimes_of_fault(&self, fault: &'r Happened) -> Vec<Downtime<'r>> {
+    pub(super) fn downtimes_of_fault(&self, fault: &'r Happened) -> Vec<Downtime<'r>> {
         let is_aimed_at_app = fault.processes.is_some();
         if is_aimed_at_app {
             return Vec::new();

@@ -114,9 +114,10 @@ impl FinishedRun<'_> {
             Action::Partition(_) => self.split(fault, scope),
             _ => Vec::from_iter(fault.meant.iter().map(|side| self.with_role(side, fault, scope))).join(" and "),
         };
+        let is_one_rack = action.targets().len() == 1 && self.whole_racks(&fault.nodes, fault).is_some();
         Scene {
             who,
-            is_plural: fault.nodes.len() != 1,
+            is_plural: fault.nodes.len() != 1 && !is_one_rack,
             has_broker: fault.nodes.iter().any(|node| self.is_broker(*node)),
             sides,
             lasts: self.plan.faults[fault.fault].lasts,
@@ -135,9 +136,9 @@ impl FinishedRun<'_> {
         format!("{near} off from {}{more}", far.trim_end_matches(','))
     }
 
-    /// The targets of a fault as the subject of a sentence: `b3, the leader of orders/0,`.
+    /// The targets of a fault as the subject of a sentence: `b3, the leader of orders/0,` or `rack c`.
     fn with_role(&self, nodes: &[NodeId], fault: &Happened, scope: &Scope<'_>) -> String {
-        self.with_role_at(nodes, fault.began, Some(fault), scope)
+        self.whole_racks(nodes, fault).unwrap_or_else(|| self.with_role_at(nodes, fault.began, Some(fault), scope))
     }
 
     /// The step that says so if the controller quorum is lost at this moment. It matters only to something that waits.
@@ -148,6 +149,6 @@ impl FinishedRun<'_> {
         let why = self.lost_quorum(at)?;
         let is_new = self.lost_quorum(just_before(at)).is_none();
         let text = format!("the controller quorum is lost, so no leader or ISR can change: {why}");
-        is_new.then(|| Candidate::essential(at, text))
+        is_new.then(|| Candidate::essential(at, text).following_fault())
     }
 }

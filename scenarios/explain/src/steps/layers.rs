@@ -80,11 +80,11 @@ pub(super) fn totals(pieces: &[(Phase, Range<Time>)]) -> Vec<(Phase, Span)> {
 }
 
 /// The time that two ranges have in common. It is empty if they have none.
-pub(super) fn overlap(a: &Range<Time>, b: &Range<Time>) -> Range<Time> {
+pub(crate) fn overlap(a: &Range<Time>, b: &Range<Time>) -> Range<Time> {
     a.start.max(b.start)..a.end.min(b.end)
 }
 
-pub(super) fn length(time: &Range<Time>) -> Span {
+pub(crate) fn length(time: &Range<Time>) -> Span {
     time.end.since(time.start.min(time.end))
 }
 

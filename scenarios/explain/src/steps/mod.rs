@@ -10,6 +10,9 @@
 //! | single records in the replicas' logs | `logs.rs` |
 //! | a wait, and the phases of a slow send | `waits.rs`, `producers.rs`, `send_phases.rs`, `attempts.rs`, `layers.rs` |
 //! | open transactions, slow polls and saturated links | `stalls.rs` |
+//! | rebalances, and the members that a coordinator removes | `groups.rs` |
+//! | a reader that is slower than its producers | `slow_reader.rs` |
+//! | the order within one instant | `order.rs` |
 
 mod attempts;
 mod candidate;
@@ -17,12 +20,15 @@ mod chain;
 mod cluster;
 mod downtimes;
 mod faults;
+mod groups;
 mod layers;
 mod leaders;
 mod logs;
+mod order;
 mod producers;
 mod roles;
 mod send_phases;
+mod slow_reader;
 mod stalls;
 mod stops;
 mod waits;
@@ -32,6 +38,7 @@ use tribunal_model::PropertyKind;
 use tribunal_reports::Step;
 
 use self::candidate::{Candidate, Weight, insert_before_reactions};
+pub(crate) use self::layers::{length, overlap};
 pub use self::logs::is_told_from_record;
 pub use self::stalls::saturation_note;
 use crate::finished_run::FinishedRun;
@@ -43,7 +50,13 @@ const MOST_STEPS: usize = 10;
 
 impl FinishedRun<'_> {
     /// The steps that led to a harm and to the first wrong step of the brokers, and the names of the settings that decided them.
-    pub(crate) fn steps(&self, lead: &Scope<'_>, first_wrong: Option<&Scope<'_>>) -> (Vec<Step>, Vec<String>) {
+    /// `repeats` are violations of the same property in other partitions, which get one step each.
+    pub(crate) fn steps(
+        &self,
+        lead: &Scope<'_>,
+        first_wrong: Option<&Scope<'_>>,
+        repeats: &[&Scope<'_>],
+    ) -> (Vec<Step>, Vec<String>) {
         let scopes = scopes_to_tell(lead, first_wrong);
         let end = scopes.iter().map(|scope| scope.to).max().unwrap_or(lead.to);
 
@@ -67,8 +80,9 @@ impl FinishedRun<'_> {
         settings.extend(steps.iter().filter_map(|step| step.setting));
         shorten(&mut steps, Weight::Minor);
         self.add_refusals_and_lost_files(&scopes, end, &mut steps);
+        steps.extend(repeats.iter().filter_map(|scope| self.repeat_step(scope)));
 
-        let steps = steps.iter().map(|step| self.stored_step(step)).collect();
+        let steps = self.in_order(steps).iter().map(|(at, step)| self.stored_step(*at, step)).collect();
         (steps, settings.iter().map(|setting| setting.name().to_owned()).collect())
     }
 
@@ -87,7 +101,12 @@ impl FinishedRun<'_> {
     /// The steps for what brokers and clients did in a scope, from its first fault on. `with_epochs` adds leader epochs to elections.
     fn reaction_candidates(&self, scope: &Scope<'_>, with_epochs: bool) -> Vec<Candidate> {
         let from = self.faults_in(scope).map(|fault| fault.began).fold(scope.from, Time::min);
-        let mut steps = self.cluster_steps(scope, from, with_epochs);
+        // A member is removed before the rebalance of the same instant begins.
+        let mut steps = self.removal_steps(scope, from);
+        steps.extend(self.cluster_steps(scope, from, with_epochs));
+        if let Some(slow) = &scope.slow_reader {
+            return self.slow_reader_steps(scope, slow, steps);
+        }
         steps.extend(self.stall_causes(scope));
         match scope.class {
             Class::Loss => steps.extend(self.first_lost(scope)),
@@ -102,7 +121,8 @@ impl FinishedRun<'_> {
 
     /// Adds the refused requests and lost files of the causal chains until `end`. Each replaces the steps that it includes.
     fn add_refusals_and_lost_files(&self, scopes: &[&Scope<'_>], end: Time, steps: &mut Vec<Candidate>) {
-        let additions = scopes.iter().flat_map(|scope| self.refusals_and_lost_files(scope));
+        let without_known_cause = scopes.iter().filter(|scope| scope.slow_reader.is_none());
+        let additions = without_known_cause.flat_map(|scope| self.refusals_and_lost_files(scope));
         for addition in additions.filter(|addition| addition.at <= end) {
             // A refusal reads "CLIENT gets ERROR from BROKER". A producer's retry may begin with the same words already.
             let is_told = addition.text.split_once(" from ").is_some_and(|(client_gets_error, _)| {
@@ -117,8 +137,8 @@ impl FinishedRun<'_> {
         }
     }
 
-    fn stored_step(&self, step: &Candidate) -> Step {
-        Step::new(Step::cut_time(self.seconds(step.at)), self.spelled(&step.text), step.line)
+    fn stored_step(&self, at: Time, step: &Candidate) -> Step {
+        Step::exact(self.seconds(at), self.spelled(&step.text), step.line)
     }
 }
 

@@ -50,6 +50,32 @@ impl FinishedRun<'_> {
         if roles.is_empty() { who } else { format!("{who}, {},", list(roles)) }
     }
 
+    /// The words for nodes that are just the racks at which a fault aims, such as `rack c`. `None` for any other nodes, and so for
+    /// a rack of which the fault has spared a part.
+    pub(super) fn whole_racks(&self, nodes: &[NodeId], fault: &Happened) -> Option<String> {
+        let mut racks = Vec::new();
+        let mut servers_in_racks = Vec::<NodeId>::new();
+        for (target, meant) in self.action(fault).targets().into_iter().zip(&fault.meant) {
+            if let Target::Rack(rack) = target
+                && !meant.is_empty()
+                && meant.iter().all(|node| nodes.contains(node))
+            {
+                racks.push(rack);
+                servers_in_racks.extend(meant);
+            }
+        }
+        // The clients in a rack are hit with it.
+        let mut servers = nodes.iter().filter(|node| node.0 <= self.plan.cluster.nodes());
+        if !servers.all(|node| servers_in_racks.contains(node)) {
+            return None;
+        }
+        match racks[..] {
+            [] => None,
+            [only] => Some(format!("rack {only}")),
+            _ => Some(format!("racks {}", list(racks))),
+        }
+    }
+
     fn common_rack(&self, nodes: &[NodeId]) -> Option<&str> {
         let rack = self.plan.cluster.rack_of(nodes.first()?.0)?;
         nodes.iter().all(|node| self.plan.cluster.rack_of(node.0) == Some(rack)).then_some(rack)

@@ -34,7 +34,7 @@ impl FinishedRun<'_> {
     }
 
     /// The step for the saturation with the longest queue between nodes that have a part in a violation, during its scope.
-    fn worst_saturation(&self, scope: &Scope<'_>) -> Option<Candidate> {
+    pub(super) fn worst_saturation(&self, scope: &Scope<'_>) -> Option<Candidate> {
         let during = self.saturations.iter().filter(|saturation| scope.overlaps(saturation.since, saturation.until));
         let involved = during.filter(|saturation| saturation.link.iter().all(|node| self.involves(scope, *node)));
         let worst = involved.max_by_key(|saturation| saturation.longest)?;

@@ -56,7 +56,10 @@ impl<'r> FinishedRun<'r> {
                 shown.push(stop.downtime);
             }
         }
-        for step in self.return_steps(&shown, end).into_iter().chain(self.left_out_step(&left_out)) {
+        for step in self.return_steps(&shown, end) {
+            self.insert_return(steps, step);
+        }
+        if let Some(step) = self.left_out_step(&left_out) {
             insert_before_reactions(steps, step);
         }
     }
@@ -100,11 +103,13 @@ impl<'r> FinishedRun<'r> {
         let mut steps = Vec::new();
         for (at, was_paused) in returns {
             let together = downtimes.iter().filter(|downtime| return_of(downtime) == Some((at, was_paused)));
-            let processes = SortedSet::from_iter(together.map(|downtime| downtime.process));
-            let who = self.process_names(&processes);
+            let processes = SortedSet::from_iter(together.clone().map(|downtime| downtime.process));
+            let rack = self.returning_rack(&Vec::from_iter(together));
+            let is_singular = rack.is_some() || processes.len() == 1;
+            let who = rack.unwrap_or_else(|| self.process_names(&processes));
             let text = if was_paused {
                 format!("the pause of {who} ends")
-            } else if processes.len() == 1 {
+            } else if is_singular {
                 format!("{who} starts again")
             } else {
                 format!("{who} start again")
@@ -112,6 +117,19 @@ impl<'r> FinishedRun<'r> {
             steps.push(Candidate::essential(at, text));
         }
         steps
+    }
+
+    /// The name of the rack that a fault has stopped, if all these downtimes are of that fault, and all its nodes return with them.
+    fn returning_rack(&self, together: &[&Downtime<'_>]) -> Option<String> {
+        let fault = together.first()?.fault?;
+        let are_of_fault = together.iter().all(|downtime| downtime.fault.is_some_and(|own| own.fault == fault.fault));
+        let returns = together[0].until;
+        let all_return = self.downtimes_of_fault(fault).iter().all(|downtime| downtime.until == returns);
+        if are_of_fault && all_return && together[0].is_fault_step {
+            self.whole_racks(&fault.nodes, fault)
+        } else {
+            None
+        }
     }
 
     /// The step that counts the stops for which a finding has no room.
@@ -137,6 +155,9 @@ impl<'r> FinishedRun<'r> {
 
     /// Whether the process of a downtime can have had a part in a violation. An app has none in a defect or a loss of the brokers.
     fn has_part(&self, scope: &Scope<'_>, downtime: &Downtime<'_>) -> bool {
+        if scope.slow_reader.is_some() && downtime.fault.is_none_or(|fault| scope.rules_out(fault)) {
+            return false;
+        }
         match downtime.process {
             Process::Node(node) => self.node_has_part(scope, node, downtime.from),
             Process::App(_) => {

@@ -71,7 +71,7 @@ impl FinishedRun<'_> {
                 text += &format!("; processing a record takes up to {:?}", group.processing.max);
             }
         }
-        Candidate { further_settings: limits.settings, ..Candidate::essential(scope.from, text) }
+        Candidate { further_settings: limits.settings, ..Candidate::essential(scope.from, text).following_fault() }
     }
 
     /// The clauses for a follower and a disk that a wait has waited for. `bottleneck` is the phase that held up its slowest send.
@@ -126,7 +126,7 @@ impl FinishedRun<'_> {
         let kind = if is_static { ", a static member," } else { "" };
         let timeout = Setting::GroupSession.millis(group.session_timeout);
         let text = format!("{who}{kind} keeps its partitions while its session lasts ({timeout})");
-        Some(Candidate::essential(fault.began, text).decided_by(Setting::GroupSession))
+        Some(Candidate::essential(fault.began, text).decided_by(Setting::GroupSession).following_fault())
     }
 
     /// The step for a wait that outlasts the election, because clients still reach an old leader that the closest fault has cut

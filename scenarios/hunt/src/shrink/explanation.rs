@@ -93,7 +93,7 @@ fn add_jumps(finding: &mut Finding, by: &str, reruns: &[Reruns], observations: &
                 .map_or(String::new(), |name| format!(" ({name})"));
             last_s = last_s.max(time_s);
             if !finding.steps.iter().any(|step| step.time_s == time_s && step.text.starts_with(&text)) {
-                finding.steps.push(Step::new(time_s, text + &place, None));
+                finding.insert_step(Step::exact(one.time_s, text + &place, None));
             }
         }
         let is_damage = to.failed_if_healed + from.failed >= to.failed + from.failed_if_healed;
@@ -106,9 +106,8 @@ fn add_jumps(finding: &mut Finding, by: &str, reruns: &[Reruns], observations: &
                 format!("{} of {} reruns with other timing fail{by}; {before}, {}", to.failed, to.runs, from.failed)
             }
         };
-        finding.steps.push(Step::new(last_s, format!("→ from here, {text}"), None));
+        finding.insert_step(Step::new(last_s, format!("→ from here, {text}"), None));
     }
-    finding.steps.stable_sort_by(|one, other| one.time_s.total_cmp(&other.time_s));
 }
 
 /// The observations of a jump in the order of time: those of the finding's partition and of the rarest kinds, one of each kind.

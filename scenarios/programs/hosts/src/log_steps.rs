@@ -206,12 +206,11 @@ impl HostEvents {
                 without_process(&step.process).is_some_and(|own| own.starts_with(&format!("{:.60}", step.text)))
             })
         });
-        let all = all.into_iter();
-        finding.steps.extend(
-            all.filter(|(_, text)| told.insert(text.clone()))
-                .map(|(at, text)| Step::new(Step::cut_time(at), text, None)),
-        );
-        finding.steps.stable_sort_by(|a, b| a.time_s.total_cmp(&b.time_s));
+        for (at, text) in all {
+            if told.insert(text.clone()) {
+                finding.insert_step(Step::exact(at, text, None));
+            }
+        }
     }
 
     fn logged(

@@ -8,6 +8,7 @@ mod observations;
 mod parts;
 mod prefetch;
 mod produces;
+mod removals;
 pub(crate) mod reported;
 mod steps;
 pub(crate) mod triggers;
@@ -169,6 +170,7 @@ impl Observer {
                 record: record.then(Vec::new),
                 of_groups: None,
                 events: None,
+                due_removals: None,
                 landmarks: how.wants_landmarks().then(Landmarks::new),
                 identities: Identities::default(),
                 refusals: Refusals::new(plan),

@@ -93,7 +93,7 @@ fn overview(mut rows: Vec<(Row, usize)>, columns: Vec<String>, kind: &'static st
     let mut overview = Overview::new("check", kind, rows.into_iter().map(|(row, _)| row).collect());
     overview.headline = format!("{all} ({counts})");
     if !columns.is_empty() {
-        overview.legend = "A cell has the fewest faults that do this harm. An empty one does not apply.".to_owned();
+        overview.legend = "Below each harm are the fewest faults that do it. An empty cell does not apply.".to_owned();
     }
     overview.columns = columns;
     overview

@@ -243,6 +243,21 @@ impl<'s> Checked<'s> {
         self.counted().filter(|line| line.faults().is_some()).min_by_key(|line| (line.faults(), Reverse(line.harm)))
     }
 
+    /// No counted harm happens with fewer faults than these.
+    fn needs_faults(&self) -> u8 {
+        self.counted().map(Line::needs_faults).min().unwrap_or(0)
+    }
+
+    /// The number of faults that are known to do no harm. `None` if that is unknown, or if the topics have a stop without any fault.
+    pub(super) fn harmless_faults(&self, tolerated: u8) -> Option<u8> {
+        let is_open = self.verdict(tolerated).0 == Exit::Inconclusive;
+        if is_open || self.always.is_some() {
+            return None;
+        }
+        let harmless = self.needs_faults().saturating_sub(1);
+        Some(if self.has_guesses { harmless.min(tolerated) } else { harmless })
+    }
+
     /// The exit code, its word, and the reason. `tolerated` is the number of faults that must do no harm.
     pub(super) fn verdict(&self, tolerated: u8) -> (Exit, &'static str, String) {
         if let Some(doubt) = &self.doubt {
@@ -257,7 +272,7 @@ impl<'s> Checked<'s> {
 
     /// The exit code, its word and the reason for the scenario itself, which has one value for each guess.
     pub(super) fn verdict_as_written(&self, tolerated: u8) -> (Exit, &'static str, String) {
-        let needed = self.counted().map(Line::needs_faults).min().unwrap_or(0);
+        let needed = self.needs_faults();
         match self.worst().and_then(Line::faults) {
             _ if let Some((harm, _)) = self.always => {
                 (Exit::Violation, "FAIL", format!("{} without any fault", harm.once()))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tribunal_checker::tolerance::{Counterexample, Settings};
 use tribunal_drill::measure::{Measured, measure, record, save};
-use tribunal_drill::search::{Action, HARMS, Layout, Subject, Trial, shown_harm};
+use tribunal_drill::search::{HARMS, Layout, Subject, shown_harm};
 use tribunal_explain::Harm;
 use tribunal_language::{Scenario, Source};
 use tribunal_reports::own_file;
@@ -14,6 +14,7 @@ use tribunal_reports::words::describe_world;
 use tribunal_world::run::{World, unless_interrupted};
 
 use super::answers::{Cell, Checked, Example};
+use super::cluster_steps::{self, Course};
 use super::error::CheckError;
 use super::{output, partitions, scenario};
 use crate::commands::progress;
@@ -44,23 +45,17 @@ pub(super) fn run(
         for (cell, suffix) in cells.into_iter().flatten() {
             let Some(example) = cell.example.clone() else { continue };
             let file = own_file::scenario_place(&folder.join(format!("{}{suffix}.toml", harm.name())));
-            if unless_interrupted(cell.run(&example, (&subject.layout, topic, harm), chosen, &file))?.is_none() {
-                continue;
-            }
+            let ran = cell.run(&example, (&subject.layout, topic, harm), chosen, &file);
+            let Some(steps) = unless_interrupted(ran)? else { continue };
             let mut paragraphs = vec![format!("Settings: {settings}.")];
             paragraphs.extend(cell.runs.iter().map(|run| format!("As a scenario {}.", output::run_line(run))));
-            let steps = match &example {
-                Example::Cluster(witness) => steps_of_cluster(&subject.layout, &witness.trial),
-                Example::Partition(settings, way) => {
-                    let brokers = partitions::brokers_of_kind(checked.topic, settings.replicas);
-                    let (own, users) = (brokers.len(), subject.layout.name_of_brokers(&brokers));
-                    paragraphs
-                        .push(format!("The replicas are numbered from 1 to {own} here, and stand for your {users}."));
-                    steps_of_partition(settings, way)
-                }
-            };
+            if let Example::Partition(settings, _) = &example {
+                let brokers = partitions::brokers_of_kind(checked.topic, settings.replicas);
+                let (own, users) = (brokers.len(), subject.layout.name_of_brokers(&brokers));
+                paragraphs.push(format!("The replicas are numbered from 1 to {own} here, and stand for your {users}."));
+            }
             let title = format!("{names}: {} {}", harm.once(), cell.when());
-            steps.write_page(&file.with_extension("html"), &title, &paragraphs)?;
+            steps.write_page(&file.with_extension("html"), &title, &paragraphs, &file)?;
             cell.file = Some(file);
         }
     }
@@ -68,13 +63,14 @@ pub(super) fn run(
 }
 
 impl Cell {
+    /// Saves a counterexample as `file` and runs it. Returns the steps for its page.
     fn run(
         &mut self,
         example: &Example,
         (layout, topic, harm): (&Layout, &str, Harm),
         chosen: &Chosen<'_>,
         file: &Path,
-    ) -> Result<(), CheckError> {
+    ) -> Result<Steps, CheckError> {
         let text = |seed: u64| match example {
             Example::Cluster(witness) => witness.trial.text(layout, topic, harm, seed),
             Example::Partition(settings, way) => scenario::text(topic, settings, harm, way, seed),
@@ -98,6 +94,14 @@ impl Cell {
             }
         }
         save(file, &text(parsed.seeds.start))?;
+        let steps = match example {
+            Example::Cluster(witness) => {
+                let observations = cluster_steps::observe(&parsed, &file.with_extension("observed"))?;
+                let course = Course { layout, trial: &witness.trial, topic, observations: &observations };
+                course.steps(harm, seen.as_deref())
+            }
+            Example::Partition(settings, way) => steps_of_partition(settings, way),
+        };
         self.runs.push((describe_world("sim", true), seen));
         let fits =
             chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
@@ -113,7 +117,7 @@ impl Cell {
                 chosen.name()
             ));
         }
-        Ok(())
+        Ok(steps)
     }
 }
 
@@ -128,41 +132,14 @@ fn steps_of_partition(settings: &Settings, way: &Counterexample) -> Steps {
     };
     let steps = way.steps.iter().map(|step| {
         let mut record = StepRecord::new(step.text(&ids), step.action.fault().is_some(), step.states.clone());
+        record.effects.clone_from(&step.effects);
         record.messages.extend(step.messages.iter().map(|sent| (sent.from, sent.to, sent.name.clone())));
         record
     });
-    Steps::new(
-        nodes.collect(),
-        [StepRecord::new(start.to_owned(), false, way.start.clone())].into_iter().chain(steps).collect(),
-    )
-}
-
-/// The replicas and the voters after each fault. The report of the scenario's run has their logs.
-fn steps_of_cluster(layout: &Layout, trial: &Trial) -> Steps {
-    let nodes = Vec::from_iter(layout.nodes().filter(|id| trial.replicas.contains(id) || layout.votes(*id)));
-    let states = |faults: usize| {
-        Vec::from_iter(nodes.iter().map(|id| {
-            let last = trial.faults[..faults].iter().rfind(|fault| fault.target.nodes(layout).contains(id));
-            let at_first = if layout.is_down(*id) { "down already" } else { "up" };
-            let state = last.map_or(at_first, |fault| match fault.action {
-                Action::Crash => "down",
-                Action::PowerLoss => "down, without what it had not synced",
-                Action::FailedCommit => "up",
-                Action::Isolation => "isolated",
-                Action::ReplicationCut => "reaches only controllers and clients",
-            });
-            let roles =
-                [trial.replicas.contains(id).then_some("replica"), layout.votes(*id).then_some("voter"), Some(state)];
-            Vec::from_iter(roles.into_iter().flatten()).join(" · ")
-        }))
-    };
-    let start = StepRecord::new("the healthy cluster takes records and commits".to_owned(), false, states(0));
-    let faults = (1..)
-        .zip(&trial.faults)
-        .map(|(nth, fault)| StepRecord::new(fault.text(layout, trial.leader()), true, states(nth)));
-    let end = StepRecord::new("all faults end".to_owned(), false, states(0));
-    Steps::new(
-        nodes.iter().map(|id| layout.name_of(*id)).collect(),
-        [start].into_iter().chain(faults).chain([end]).collect(),
-    )
+    let mut all = vec![StepRecord::new(start.to_owned(), false, way.start.clone())];
+    all.extend(steps);
+    if let Some(last) = all.last_mut() {
+        last.harm = Some(way.harm.clone());
+    }
+    Steps::new(nodes.collect(), all)
 }

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | the model checker's part | `partitions.rs`, and `scenario.rs` for its counterexamples |
 //! | the answers of both, and the verdict | `answers.rs` |
-//! | running and saving a counterexample | `examples.rs` |
+//! | running and saving a counterexample | `examples.rs`, and `cluster_steps.rs` for the page of one in the whole cluster |
 //! | the listed defects that lower an answer | `defects.rs` |
 //! | changes with which a topic tolerates more | `remedies.rs`, and `costs.rs` for what they make worse |
 //! | verdicts that rest on a guess | `guesses.rs` |
@@ -16,6 +16,7 @@
 //! | text, JSON and the table of topics by harms | `output.rs`, `summary.rs` |
 
 mod answers;
+mod cluster_steps;
 mod costs;
 mod defects;
 mod error;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tribunal_contract::StableSort;
 use tribunal_drill::search::{HARMS, Unit};
 use tribunal_explain::Harm;
-use tribunal_reports::overview::{Cell, Grade, Row};
+use tribunal_reports::overview::{Cell, Counterexample, Grade, ListedDefect, Row};
 use tribunal_reports::words::count;
 
 use super::Context;
@@ -40,6 +40,9 @@ struct Entry {
     details: Vec<String>,
     /// The cell of each harm that can concern the topics.
     cells: BTreeMap<Harm, Cell>,
+    /// The cell with the number of faults that do no harm.
+    tolerance: Cell,
+    counterexamples: Vec<Counterexample>,
 }
 
 impl Summary {
@@ -70,6 +73,8 @@ impl Summary {
             answer,
             details,
             cells: HARMS.into_iter().filter_map(|harm| Some((harm, cell(checked, harm, context)?))).collect(),
+            tolerance: tolerance_cell(checked, context.tolerated),
+            counterexamples: checked.lines.iter().flat_map(counterexamples).collect(),
         });
         self.entries.stable_sort_by_key(|entry| entry.rank);
     }
@@ -113,8 +118,13 @@ impl Summary {
         all
     }
 
+    /// The headings of the table: the tolerated faults, and then the harms. Empty if no topic was checked.
     pub(in crate::commands) fn columns(&self) -> Vec<String> {
-        self.harms().iter().map(|harm| harm.once().to_owned()).collect()
+        if self.is_empty() {
+            return Vec::new();
+        }
+        let harms = self.harms().into_iter().map(Harm::once);
+        ["tolerates"].into_iter().chain(harms).map(str::to_owned).collect()
     }
 
     /// The rows of the table, each with the number of its topics.
@@ -124,7 +134,9 @@ impl Summary {
             let mut row =
                 Row::new(entry.names.clone() + &place(&entry.scenario, names_scenarios), ci::verdict(entry.exit));
             row.result.title.clone_from(&entry.answer);
-            row.cells = harms.iter().map(|harm| entry.cells.get(harm).cloned().unwrap_or_default()).collect();
+            row.cells = vec![entry.tolerance.clone()];
+            row.cells.extend(harms.iter().map(|harm| entry.cells.get(harm).cloned().unwrap_or_default()));
+            row.counterexamples.clone_from(&entry.counterexamples);
             if entry.exit != Exit::AllHeld {
                 row.finding = [&entry.answer].into_iter().chain(&entry.details).cloned().collect();
             }
@@ -165,8 +177,40 @@ fn place(scenario: &str, names_scenarios: bool) -> String {
     if names_scenarios { format!(" in {scenario}") } else { String::new() }
 }
 
-/// `None` if the harm does not count for these topics.
+fn tolerance_cell(checked: &Checked<'_>, tolerated: u8) -> Cell {
+    let text = match checked.harmless_faults(tolerated) {
+        None if checked.always.is_none() => "unknown".to_owned(),
+        None | Some(0) => "no fault".to_owned(),
+        Some(harmless) => faults(harmless),
+    };
+    Cell::new(ci::verdict(checked.verdict(tolerated).0).grade, text)
+}
+
+/// The saved counterexamples of a harm, with faults of brokers and of zones.
+fn counterexamples(line: &Line) -> Vec<Counterexample> {
+    let mut all = Vec::new();
+    for (unit, cell) in line.cells() {
+        let (Some(scenario), Some(fewest)) = (&cell.file, cell.faults()) else { continue };
+        let of_zones = if unit == Unit::Zones { " of zones" } else { "" };
+        let title = format!("{} after {}{of_zones}", line.harm.once(), faults(fewest));
+        all.push(Counterexample { title, page: scenario.with_extension("html"), scenario: scenario.clone() });
+    }
+    all
+}
+
+/// The cell of a harm, with the listed defects that lower it. `None` if the harm does not count for these topics.
 fn cell(checked: &Checked<'_>, harm: Harm, context: &Context<'_>) -> Option<Cell> {
+    let of_harm = checked.counted().filter(|line| line.harm == harm).flat_map(|line| &line.defects);
+    let defects = of_harm.map(|defect| ListedDefect {
+        name: defect.name.to_owned(),
+        text: format!("{} after {}: {}", harm.once(), faults(defect.faults), defect.how),
+        report: defect.report,
+    });
+    Some(Cell { defects: defects.collect(), ..fewest_faults_cell(checked, harm, context)? })
+}
+
+/// The cell with the fewest faults that do a harm. `None` if the harm does not count for these topics.
+fn fewest_faults_cell(checked: &Checked<'_>, harm: Harm, context: &Context<'_>) -> Option<Cell> {
     if let Some((_, why)) = checked.always.filter(|(own, _)| *own == harm) {
         let mut cell = Cell::new(Grade::Bad, "without a fault");
         why.clone_into(&mut cell.title);

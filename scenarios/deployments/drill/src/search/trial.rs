@@ -151,8 +151,14 @@ impl Trial {
         shown_harm(harm, measured, topic, [last + hold / 2, last + hold])
     }
 
+    /// The second at which each fault begins in a run of [`Trial::text`], and then the one at which the first target returns.
+    pub fn schedule(&self) -> Vec<u64> {
+        let beginnings = (0..self.faults.len()).map(beginning_of_fault);
+        beginnings.chain([self.last_fault() + HOLD_S]).collect()
+    }
+
     fn last_fault(&self) -> u64 {
-        START_S + STEP_S * (self.faults.len() as u64).saturating_sub(1)
+        beginning_of_fault(self.faults.len().saturating_sub(1))
     }
 
     /// Runs it in the simulator, and returns its harms. With `is_long` its faults last long enough to confirm a stop.
@@ -202,6 +208,11 @@ impl Trial {
         trial.replicas.iter_mut().chain(targets).for_each(|id| *id = kept.partition_point(|other| other <= id) as u32);
         (trial, layout.with_only(&kept))
     }
+}
+
+/// The second at which the fault with this index begins.
+fn beginning_of_fault(nth: usize) -> u64 {
+    START_S + STEP_S * nth as u64
 }
 
 /// A trial on its way into a file.
@@ -466,7 +477,7 @@ impl Writing<'_> {
         // The link returns after the machine, so that the controller learns of the restart first.
         let delay = if last_of_target == nth { 0 } else { STEP_S / 2 };
         let first_return = self.trial.last_fault() + self.hold;
-        (START_S + STEP_S * nth as u64, first_return + STEP_S * earlier_returns as u64 + delay)
+        (beginning_of_fault(nth), first_return + STEP_S * earlier_returns as u64 + delay)
     }
 
     /// The number of the group that is down during the faults, if the probe needs one.

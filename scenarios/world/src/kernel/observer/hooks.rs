@@ -101,6 +101,7 @@ impl Judge<Node> for Observer {
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
         self.note_produce_event(&step, event);
+        self.note_group_timer(&step, event);
         if step.is_harmed {
             self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
         }
@@ -135,6 +136,7 @@ impl Judge<Node> for Observer {
     fn after_step(&mut self, step: Step<'_, Node>) -> bool {
         self.end_step_of_rules(&step);
         self.note_produce_step(&step);
+        self.note_removals(&step);
         if self.beliefs.end_step() {
             feed::with_view(&step, self.checks.invariants.truth(), |view| self.beliefs.compare(view));
         }

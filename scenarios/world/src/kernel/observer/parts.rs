@@ -43,6 +43,8 @@ pub(crate) struct Records {
     pub(crate) of_groups: Option<Vec<(Time, NodeId, Obs)>>,
     /// `None` unless somebody wants the run's findings.
     pub(crate) events: Option<Events>,
+    /// `None` except during the step of a group's timer.
+    pub(crate) due_removals: Option<super::removals::DueRemovals>,
     /// `None` unless somebody wants the causal chains or the signatures of violations.
     pub(crate) landmarks: Option<Landmarks>,
     pub(crate) identities: Identities,

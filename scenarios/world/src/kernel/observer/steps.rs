@@ -97,6 +97,7 @@ impl Observer {
                 self.elections.see_request(body);
             }
             Message::Response { body, .. } => {
+                self.note_member_id(conn, body);
                 if let Some(coverage) = &mut self.records.coverage
                     && let Some(code) = error_of(body)
                 {
