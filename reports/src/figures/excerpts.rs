@@ -8,7 +8,6 @@ use std::path::Path;
 
 use tribunal_sim::trace::{Trace, TraceError, TraceEvent, TraceKind};
 
-use crate::figures::focus::Focus;
 use crate::files::trace::corrupt;
 use crate::{ReportError, RunFolder, ViolationRecord};
 
@@ -106,6 +105,15 @@ pub(crate) struct Excerpts {
     pub(crate) windows: Vec<Window>,
     /// What the first window is about.
     pub(crate) focus: Focus,
+}
+
+/// What a run's main finding is about.
+#[derive(Debug, Default)]
+pub(crate) struct Focus {
+    /// The partition of the first finding, or else of the longest outage. `None` if that has none.
+    pub(crate) partition: Option<String>,
+    /// The index of the shown violation in the verdict, if that has any.
+    pub(crate) violation: usize,
 }
 
 /// The events in a range of time.

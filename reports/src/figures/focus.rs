@@ -1,37 +1,20 @@
 //! The partition and the violation on which the space-time diagram opens.
 
 use crate::figures::data::Data;
+use crate::figures::excerpts::Focus;
 use crate::figures::operations::{is_internal, partition_order};
 use crate::{Answer, ViolationRecord};
 
-/// What a run's main finding is about.
-#[derive(Debug, Default)]
-pub(crate) struct Focus {
-    /// The partition of the first finding, or else of the longest outage. `None` if that has none.
-    pub(crate) partition: Option<String>,
-    /// The index of the shown violation in the verdict.
-    violation: usize,
-}
-
-impl Focus {
-    /// Chooses the first violation in the finding's partition, or else the first of all. A long run has kept the messages around
-    /// its first violation only.
-    pub(crate) fn of(data: &Data, answer: &Answer) -> Focus {
-        let finding = answer.findings.first().or(answer.outage.as_ref());
-        let partition = finding.and_then(|finding| finding.partition.clone());
-        let has_whole_trace = data.activity.is_none();
-        let Some(name) = partition.as_ref().filter(|_| has_whole_trace) else {
-            return Focus { partition, violation: 0 };
-        };
-        let is_in_partition = |violation: &ViolationRecord| named_partition(&violation.detail, data) == Some(name);
-        let violation = data.verdict.violations.iter().position(is_in_partition).unwrap_or(0);
-        Focus { partition, violation }
-    }
-
-    /// The shown violation. `None` for a run that has held.
-    pub(crate) fn violation<'d>(&self, data: &'d Data) -> Option<&'d ViolationRecord> {
-        data.verdict.violations.get(self.violation)
-    }
+/// Chooses the first violation in the partition of the main finding, or else the first of all. A long run has kept the messages
+/// around its first violation only.
+pub(crate) fn choose(data: &Data, answer: &Answer) -> Focus {
+    let finding = answer.findings.first().or(answer.outage.as_ref());
+    let partition = finding.and_then(|finding| finding.partition.clone());
+    let has_whole_trace = data.activity.is_none();
+    let Some(name) = partition.as_ref().filter(|_| has_whole_trace) else { return Focus { partition, violation: 0 } };
+    let is_in_partition = |violation: &ViolationRecord| named_partition(&violation.detail, data) == Some(name);
+    let violation = data.verdict.violations.iter().position(is_in_partition).unwrap_or(0);
+    Focus { partition, violation }
 }
 
 /// The first partition of the run that a sentence names.

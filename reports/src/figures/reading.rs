@@ -2,8 +2,8 @@
 
 use crate::figures::activity::{Activity, ActivityMeter};
 use crate::figures::data::Data;
-use crate::figures::excerpts::{self, Excerpts, Times};
-use crate::figures::focus::Focus;
+use crate::figures::excerpts::{self, Excerpts, Focus, Times};
+use crate::figures::focus;
 use crate::figures::operations::Sends;
 use crate::figures::series::Series;
 use crate::files::stored;
@@ -52,7 +52,7 @@ fn series_of(folder: &RunFolder, data: &Data, activity: Activity) -> Result<Seri
 
 /// The activity and the excerpts of a run, from its trace or from what a long run has stored. `None` if it has neither.
 pub(crate) fn read_trace(folder: &RunFolder, data: &mut Data) -> Result<Option<(Activity, Excerpts)>, ReportError> {
-    let focus = Focus::of(data, &folder.read_answer()?);
+    let focus = focus::choose(data, &folder.read_answer()?);
     let mut excerpts = Excerpts::new(data.run.zero_ns, windows(data, &focus));
     excerpts.focus = focus;
     if let Some(activity) = data.activity.take() {
@@ -78,7 +78,8 @@ pub(crate) fn read_trace(folder: &RunFolder, data: &mut Data) -> Result<Option<(
 
 /// The windows of the space-time diagram: the violation of `focus`, then the faults in the order of time, or else the beginning.
 fn windows(data: &Data, focus: &Focus) -> Vec<Times> {
-    let of_violation = focus.violation(data).map(|shown| excerpts::around_violation(shown, data.run.end_s));
+    let of_violation =
+        data.verdict.violations.get(focus.violation).map(|shown| excerpts::around_violation(shown, data.run.end_s));
     let faults = data.faults.iter().filter(|fault| fault.happened());
     let of_faults = faults.map(|fault| excerpts::around_fault(fault.began_s));
     let all = Vec::from_iter(of_violation.into_iter().chain(of_faults).take(excerpts::MOST_WINDOWS));

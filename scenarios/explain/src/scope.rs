@@ -89,6 +89,11 @@ impl Scope<'_> {
         self.violation.property
     }
 
+    /// The check's sentence, with its number of cases spelled out.
+    pub(crate) fn detail_in_words(&self) -> String {
+        self.detail.replace(" such)", " cases)")
+    }
+
     /// Whether the violation is a defect of the brokers, and no harm that settings allow.
     pub(crate) fn is_wrong_step(&self) -> bool {
         let kind = self.property().kind();

@@ -118,7 +118,7 @@ impl SpaceTime {
 fn subjects<'d>(data: &'d Data, excerpts: &Excerpts) -> Vec<Subject<'d>> {
     let end_s = data.run.end_s;
     let focus = &excerpts.focus;
-    let mut violation = focus.violation(data);
+    let mut violation = data.verdict.violations.get(focus.violation);
     let mut faults = data.faults.iter().filter(|fault| fault.happened());
     let mut all = Vec::new();
     for window in &excerpts.windows {

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::answers::{first_run, with_scenario, words};
-use crate::support::out;
+use crate::support::{out, scratch};
 
 const TOPIC: &str = "name = 's'\ntopic = [{ name = 't', partitions = 3, replication = 3, min_insync = 2 }]\n";
 const HARMLESS: &str = "{ at = '12s', shutdown = { broker = 'follower:t/0' }, restart_after = '2s' }";
@@ -35,19 +35,14 @@ fn page_from<'p>(page: &'p str, key: &str) -> &'p str {
 
 #[test]
 fn an_early_commit_precedes_the_crash_and_marks_its_leader() {
-    let folder = with_scenario(
-        "steps-order",
-        "name = 's'\ncluster = { brokers = 3, dedicated_controllers = 1 }\nduration = '16s'
-        topic = [{ name = 't', partitions = 2, replication = 3, min_insync = 2 }]
-        workload = [{ kind = 'producer', topic = 't', rate = '20/s' }]
-        fault = [{ at = '1s', pause = { broker = 'followers:t/0' }, for = '4s' },
-            { when = { event = 'not-enough-replicas' }, crash = { broker = 'subject' }, restart_after = '1s' },
-            { at = '10s', pause = { broker = 'followers:t/1' }, for = '4s' }]",
-    );
-    let said = out(&words(&folder, "run s.toml --seed 0 --bug KAFKA-15583"));
+    let folder = scratch("steps-order");
+    let said = out(&words(&folder, "run writes-below-min-insync-are-refused --bug KAFKA-15583 --seed 0"));
     let place = |part: &str| said.find(part).unwrap_or_else(|| panic!("{part}: {said}"));
     let commit = place(" raises the high watermark");
-    assert!(commit < place(", crashes") && place(", crashes") < place("the same happens in t/1: broker"), "{said}");
+    assert!(
+        commit < place(", crashes") && place(", crashes") < place("the same happens in payments/1: broker"),
+        "{said}"
+    );
 
     let leader = said[..commit].rsplit(' ').next().unwrap();
     let page = fs::read_to_string(folder.join("target/tribunal/latest/report.html")).unwrap();

@@ -173,7 +173,7 @@ fn property_names(violations: &[Scope<'_>]) -> Vec<String> {
 fn distinct_details<'s>(violations: impl Iterator<Item = &'s Scope<'s>>) -> Vec<String> {
     let mut details = Vec::new();
     for scope in violations {
-        let detail = format!("{}: {}", scope.property().name(), scope.detail.replace(" such)", " cases)"));
+        let detail = format!("{}: {}", scope.property().name(), scope.detail_in_words());
         if !details.contains(&detail) {
             details.push(detail);
         }

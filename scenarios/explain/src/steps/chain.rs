@@ -55,9 +55,10 @@ impl FinishedRun<'_> {
         let place = self.place(scope.partition?);
         let (at, what) = match scope.violation.cause.last() {
             Some(act) => (act.at, self.noted_step(act, Weight::Essential).text),
-            None => (scope.violation.at, scope.detail.trim_start_matches(&format!("{place}: ")).to_owned()),
+            None => (scope.violation.at, scope.detail_in_words()),
         };
-        Some(Candidate::essential(at, format!("the same happens in {place}: {what}")))
+        let placed = if what.starts_with(&place) { what } else { format!("{place}: {what}") };
+        Some(Candidate::essential(at, format!("the same happens in {placed}")))
     }
 
     fn noted_step(&self, step: &CauseStep, weight: Weight) -> Candidate {

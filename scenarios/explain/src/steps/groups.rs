@@ -84,7 +84,7 @@ impl FinishedRun<'_> {
         format!("the session of {who} has expired ({timeout}), so the coordinator removes it")
     }
 
-    /// The expired sessions of a group whose coordinator shows only its generations, as a broker in real time does. A member that is
+    /// The expired sessions of a group whose coordinator shows only its generations, as a broker in a child process does. A member that is
     /// missing from a generation, and that could not ask to leave, has been removed. It gets the time of that generation.
     fn unseen_removals(&self, group: &Group) -> Vec<Removal> {
         let timeout = if group.protocol == Protocol::Classic {

@@ -112,6 +112,8 @@ pub struct ExternalChecks {
     pub(crate) produces: Vec<(Duration, Proxied)>,
     /// The requests that must succeed before a Produce, as the proxies have seen them: each with its client and whether this is its response.
     pub(crate) prerequisites: Vec<(Duration, (NodeId, tribunal_protocol::ApiKey), bool)>,
+    /// The generations of classic groups that the proxies have seen and the findings have not taken yet, each with its coordinator.
+    pub(crate) generations: Vec<(NodeId, tribunal_common::Obs)>,
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
     /// The log end offsets of replicas whose final files have no batch.
@@ -157,6 +159,7 @@ impl ExternalChecks {
             traffic: Default::default(),
             produces: Vec::new(),
             prerequisites: Vec::new(),
+            generations: Vec::new(),
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
             emptied_logs: SortedMap::new(),

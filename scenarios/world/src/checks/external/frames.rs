@@ -115,6 +115,7 @@ impl ExternalChecks {
             let (group, generation, end) = (sync.group_id.clone(), sync.generation_id, self.number_request());
             let obs = Obs::GenerationStarted { group, generation, members: members.collect(), end };
             self.results.note(&GENERATIONS, self.frames.groups.observe(self.now, broker, &obs, None, &self.names));
+            self.generations.push((broker, obs));
         }
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::Obs;
 use tribunal_contract::{ConnId, NodeId, SortedMap, Time};
-use tribunal_explain::evidence::Events;
+use tribunal_explain::evidence::{Events, Removal};
 use tribunal_language::Expect;
 use tribunal_model::{Identities, Reached, Violation};
 use tribunal_protocol::Str;
@@ -44,13 +44,20 @@ pub(crate) struct Records {
     /// `None` unless somebody wants the run's findings.
     pub(crate) events: Option<Events>,
     /// `None` except during the step of a group's timer.
-    pub(crate) due_removals: Option<super::removals::DueRemovals>,
+    pub(crate) due_removals: Option<DueRemovals>,
     /// `None` unless somebody wants the causal chains or the signatures of violations.
     pub(crate) landmarks: Option<Landmarks>,
     pub(crate) identities: Identities,
     pub(crate) refusals: Refusals,
     pub(crate) lost_files: LostFiles,
     pub(crate) coverage: Option<Coverage>,
+}
+
+/// The removals of members that the timer of the present step may make.
+pub(crate) struct DueRemovals {
+    /// The partition of `__consumer_offsets` that has their group.
+    pub(super) partition: i32,
+    pub(super) removals: Vec<Removal>,
 }
 
 /// Whatever takes part in the run without being a machine of the kernel.

@@ -31,6 +31,7 @@ impl Observer {
     pub(super) fn note_produce_event(&mut self, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>) {
         if self.outside.external.is_some() {
             self.note_proxied(step.at);
+            self.note_proxied_generations(step.at);
         }
         let Some(log) = self.records.events.as_mut().map(|events| &mut events.produces) else { return };
         log.is_after_sync = matches!(event, Event::Synced { .. });

@@ -1,7 +1,7 @@
 //! Tells the findings which members a simulated coordinator removes when a timer fires.
 //!
 //! No observation says so, and a new one would change the trace of every saved plan. So the members of the timer's group are
-//! compared before and after the step.
+//! compared before and after the step. Real brokers show only their generations.
 
 use tribunal_contract::{ConnId, Event, Span, Time, TimerId};
 use tribunal_core::Broker;
@@ -11,15 +11,9 @@ use tribunal_protocol::{ResponseBody, Str};
 use tribunal_sim::Step;
 
 use super::Observer;
+use super::parts::DueRemovals;
 use crate::node::packet::Packet;
 use crate::node::{Node, NodeInput};
-
-/// The removals that the timer of the present step may make.
-pub(crate) struct DueRemovals {
-    /// The partition of `__consumer_offsets` that has their group.
-    partition: i32,
-    removals: Vec<Removal>,
-}
 
 impl Observer {
     /// Before a step of a broker, notes the members whose time may be over.
@@ -42,6 +36,18 @@ impl Observer {
         };
         let gone = due.removals.into_iter().filter(|removal| !has_member(groups, &removal.group, &removal.member));
         events.members.removals.extend(gone);
+    }
+
+    /// Passes on the generations that the proxies of real brokers have seen. Those show which members a group has lost.
+    #[cold]
+    pub(super) fn note_proxied_generations(&mut self, now: Time) {
+        let Some(checks) = &self.outside.external else { return };
+        let generations = std::mem::take(&mut checks.borrow_mut().generations);
+        // Brokers that report their decisions have reported these too.
+        let Some(events) = self.records.events.as_mut().filter(|_| !self.checks.has_truth) else { return };
+        for (coordinator, generation) in generations {
+            events.observe(now, coordinator, &generation, None);
+        }
     }
 
     /// Notes the client to which a response gives a member id.
