@@ -39,7 +39,9 @@ fn page(steps: &Steps, title: &str, paragraphs: &[String], scenario: Option<&str
         h1 { (title) }
         @for text in paragraphs { p { (text) } }
         (faults(steps))
-        @if let Some(address) = scenario { p { a href=(address) { "The scenario" } " repeats these steps with " code { "tribunal run" } "." } }
+        @if let Some(address) = scenario {
+            p { a href=(address) { "The scenario" } " repeats these steps with " code { "tribunal run" } "." }
+        }
     };
     page_of_charts(title, &head, &sections(steps), &[], None)
 }
