@@ -103,6 +103,17 @@ pub(crate) struct Excerpts {
     /// The events that start, stop, pause and resume processes.
     pub(crate) of_processes: Vec<TraceEvent>,
     pub(crate) windows: Vec<Window>,
+    /// What the first window is about.
+    pub(crate) focus: Focus,
+}
+
+/// What a run's main finding is about.
+#[derive(Debug, Default)]
+pub(crate) struct Focus {
+    /// The partition of the first finding, or else of the longest outage. `None` if that has none.
+    pub(crate) partition: Option<String>,
+    /// The index of the shown violation in the verdict, if that has any.
+    pub(crate) violation: usize,
 }
 
 /// The events in a range of time.
@@ -117,7 +128,13 @@ pub(crate) struct Window {
 impl Excerpts {
     /// Excerpts without events, with a window for each range of time.
     pub(crate) fn new(zero_ns: u64, windows: impl IntoIterator<Item = Times>) -> Excerpts {
-        let mut excerpts = Excerpts { zero_ns, labels: Vec::new(), of_processes: Vec::new(), windows: Vec::new() };
+        let mut excerpts = Excerpts {
+            zero_ns,
+            labels: Vec::new(),
+            of_processes: Vec::new(),
+            windows: Vec::new(),
+            focus: Focus::default(),
+        };
         for times in windows {
             excerpts.open_window(times, &[]);
         }
