@@ -75,5 +75,5 @@ pub use pages::export::export;
 pub use pages::page::{hunt_file, write_hunt_page};
 pub use pages::report::write_report;
 pub use pages::report_options::ReportOptions;
-pub use pages::{cases, charts, compare, machine, overview, page};
+pub use pages::{budget, cases, charts, compare, machine, overview, page};
 pub use words::{REAL_BROKERS, thousands};

@@ -25,3 +25,29 @@ def test_rows_fit_the_window_and_lead_to_their_reports(chromium, tmp_path):
     assert run.get_attribute("href") == lost.find_element(By.LINK_TEXT, "report").get_attribute("href")
     run.click()
     assert "zone-loss-1" in chromium.find_element(By.TAG_NAME, "h1").text
+
+
+def test_error_budget_has_its_tables_and_chart(chromium, tmp_path):
+    (tmp_path / "shop.toml").write_text("""
+        name = "shop"
+        topic = [{ name = "orders", partitions = 3, replication = 3, min_insync = 2 }, { name = "logs", replication = 1 }]
+        budget = { availability = "99.999%", failures = { broker-crash = "4/month" } }
+    """)
+    out = tmp_path / "out"
+    tribunal("drill", tmp_path / "shop.toml", "--only", "broker-crash", "--seeds", "0..1", "--no-remedies", "--out", out, code=100)
+    chromium.get((out / "drill.html").as_uri())
+    for width in (400, 1400):
+        chromium.execute_cdp_cmd(
+            "Emulation.setDeviceMetricsOverride", {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+        chromium.refresh()
+        assert chromium.execute_script("return document.documentElement.scrollWidth") <= width
+    chromium.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+    assert chromium.find_element(By.ID, "verdict").text == "FAIL"
+    budget = chromium.find_element(By.ID, "budget")
+    worst, other = budget.find_element(By.TAG_NAME, "table").find_elements(By.CSS_SELECTOR, "tbody tr")
+    assert worst.text.startswith("logs") and "missed" in worst.text and "broker-crash 100%" in worst.text
+    assert other.text.startswith("orders") and "met" in other.text
+    assert "failures do not overlap" in budget.text
+    assert "error budget" in budget.find_element(By.TAG_NAME, "canvas").get_attribute("aria-label")
+    files = [link.get_dom_attribute("href") for link in budget.find_elements(By.CSS_SELECTOR, "p a")]
+    assert len(files) == 3 and all((out / file).is_file() for file in files)

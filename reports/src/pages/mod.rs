@@ -2,6 +2,7 @@
 //!
 //! This is the highest layer. It shows what `files` has stored and `figures` has computed.
 
+pub mod budget;
 pub mod cases;
 pub mod charts;
 pub mod compare;

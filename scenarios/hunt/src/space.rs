@@ -114,6 +114,7 @@ fn without_faults(cluster: Cluster, topics: Vec<Topic>, workloads: Vec<Workload>
         topics,
         workloads,
         faults: Vec::new(),
+        budget: None,
         sweep: None,
         live: Default::default(),
     })

@@ -47,7 +47,7 @@ pub(crate) enum Checked<'s> {
 
 impl<'s> Setup<'s> {
     /// What faults and workloads may name.
-    fn declared(&self) -> Declared<'s> {
+    pub(crate) fn declared(&self) -> Declared<'s> {
         Declared { cluster: self.cluster, topics: self.topics, workloads: self.workloads }
     }
 

@@ -18,6 +18,7 @@
 //! | settings by Kafka's names, and the defaults of a client's file | `settings.rs`, `settings/names.rs`, `settings/client_files.rs` |
 //! | `[[fault]]`: a file for each type, and the list of them | `faults.rs`, `faults/fault_type.rs`, `faults/types/mod.rs` |
 //! | checks of a whole file | `check.rs`, `declared.rs` |
+//! | `[budget]`, which only a drill reads | `budget.rs`, `budget/frequency.rs` |
 //! | scenarios; the built-in catalog, regressions and sweeps | `scenario.rs`, `files.rs` |
 //! | generating plans; plans as files; the settings that a world must have | `plan/generate.rs`, `plan/file.rs`, `plan/unsimulated.rs` |
 //!
@@ -25,6 +26,7 @@
 //! file is meant for the simulated one or for a cluster that real clients connect to ([`Scenario::parse_live`]).
 
 mod api;
+mod budget;
 pub mod build;
 mod check;
 mod cluster;
@@ -51,6 +53,8 @@ pub mod text;
 mod workload;
 
 pub use api::{Api, KafkaApi};
+pub use budget::frequency::{Frequency, MONTH};
+pub use budget::{BUDGET_FAILURES, Budget, Occurrence};
 pub use cluster::assignment::Assignment;
 pub use cluster::behaviour::{Behaviour, Defaults};
 pub use cluster::calibration::Calibration;

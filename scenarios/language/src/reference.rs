@@ -27,6 +27,8 @@ pub fn reference() -> String {
         &mut out,
         "latency = { … } and delivery_latency = { … } of [expect]",
     );
+    section::<crate::budget::TopicObjective>(&mut out, "objectives = [{ … }] of [budget]");
+    section::<crate::Occurrence>(&mut out, "failures.NAME = { … } of [budget]");
     section::<crate::cluster::calibration::Calibration>(&mut out, "calibration = { … } of [cluster]");
     section::<crate::cluster::deployment::Deployment>(&mut out, "deployment = { … } of [cluster]");
     section::<crate::Guess>(&mut out, "guesses = [{ … }] of `deployment`");

@@ -14,6 +14,7 @@ use super::expect::Expect;
 use super::sweep::{Sweep, SweepKeys};
 use super::target::Target;
 use super::workload::{Producer, Workload};
+use crate::budget::Budget;
 use crate::faults::ScenarioFault;
 use crate::live::Live;
 use crate::syntax::diagnostic::{Diagnostic, Diagnostics};
@@ -46,6 +47,8 @@ pub struct Scenario {
     pub faults: Vec<ScenarioFault>,
     /// The expectations.
     pub expect: Expect,
+    /// The error budget, for `tribunal drill`; none if the file has none.
+    pub budget: Option<Budget>,
     /// The sweep of a key over several values, for `tribunal sweep`; none if the file has none.
     pub sweep: Option<Sweep>,
     /// The tables that only a live cluster has.
@@ -82,6 +85,7 @@ pub(crate) struct ScenarioKeys {
     workloads: Vec<Workload>,
     faults: Vec<ScenarioFault>,
     expect: Expect,
+    budget: Budget,
     sweep: SweepKeys,
     live: Live,
 }
@@ -108,6 +112,7 @@ impl Keys for ScenarioKeys {
         self.live.keys(v);
         v.tables("fault", "A fault: its trigger and one action.", &mut self.faults);
         v.table("expect", "What runs must, may and must not show; may be left out.", &mut self.expect);
+        v.table("budget", "A month's error budget, for `tribunal drill`; `run` ignores it.", &mut self.budget);
         v.table("sweep", "A key over several values, for `tribunal sweep`; `run` ignores it.", &mut self.sweep);
     }
 }
@@ -149,6 +154,9 @@ impl Scenario {
         if let Some(scenario) = &scenario {
             check::name(cx, "name", &scenario.name);
             check::setup(cx, &scenario.setup());
+            if let Some(budget) = &scenario.budget {
+                budget.check(cx, scenario.setup().declared());
+            }
         }
         if let (Some(scenario), Some(sweep), true) = (&mut scenario, sweep, swept) {
             let clients = cx.clients;
@@ -209,6 +217,7 @@ impl Scenario {
             workloads,
             faults,
             expect: self.expect.for_libraries(&self.workloads),
+            budget: Budget::default(),
             sweep: SweepKeys::default(),
             live: self.live.clone(),
         }
@@ -395,6 +404,7 @@ impl ScenarioKeys {
             workloads: self.workloads,
             faults: self.faults,
             expect: self.expect,
+            budget: cx.has("budget").then_some(self.budget),
             sweep: None,
             live: self.live,
         }

@@ -4,11 +4,12 @@ use std::path::Path;
 
 use maud::{Html, html};
 
-use super::html::{joined, paragraphs};
-use super::{Section, page_of_charts};
+use super::html::{folded, joined, paragraphs, table};
+use super::{Section, charts, page_of_charts};
 use crate::figures::data::Data;
 use crate::figures::series::Latency;
-use crate::pages::charts::thumbnail;
+use crate::pages::budget::{BUDGET_FILES, ErrorBudget, TextTable};
+use crate::pages::charts::{Panel, thumbnail};
 use crate::pages::overview::Overview;
 use crate::{ReportError, RunFolder};
 
@@ -18,6 +19,8 @@ pub struct DrillPage<'p> {
     folder: &'p Path,
     columns: &'p [&'p str],
     topics: Html,
+    budget: Html,
+    panels: Vec<Panel>,
     rows: Vec<Html>,
     risks: Vec<Html>,
     unranked: Vec<String>,
@@ -33,6 +36,8 @@ impl<'p> DrillPage<'p> {
             folder,
             columns,
             topics: Html::default(),
+            budget: Html::default(),
+            panels: Vec::new(),
             rows: Vec::new(),
             risks: Vec::new(),
             unranked: Vec::new(),
@@ -45,6 +50,28 @@ impl<'p> DrillPage<'p> {
     /// Opens the page with the harms of each topic.
     pub fn topics(&mut self, overview: &Overview) {
         self.topics = overview.table(self.folder);
+    }
+
+    /// Adds the error budget, whose files are in the folder `files`.
+    pub fn budget(&mut self, budget: &ErrorBudget, files: &Path) {
+        let chart = budget.chart();
+        let shown = |text: TextTable| table(text.header, &text.rows);
+        let link = |name: &str| html! { a href=(files.join(name).to_string_lossy()) { (name) } };
+        self.budget = html! {
+            (paragraphs("text", &budget.conclusion()))
+            p class="hint" {
+                "The figures are those of " (budget.about()) ". "
+                "Unavailable time is a topic's unavailable sends, divided by its sends per second."
+            }
+            (charts(&[&chart.id]))
+            (shown(budget.topic_table(usize::MAX)))
+            (shown(budget.failure_table()))
+            (folded("What each failure costs each topic", &shown(budget.cost_table())))
+            p class="text" { "The budget assumes:" }
+            ul class="text" { @for assumption in &budget.assumptions { li { (assumption) } } }
+            p { (joined(BUDGET_FILES.map(link), &html! { " · " })) }
+        };
+        self.panels.push(chart);
     }
 
     /// Adds a risk after the graver ones. Each line has a label, and each link a text and a path.
@@ -162,12 +189,13 @@ impl<'p> DrillPage<'p> {
         };
         let sections = [
             Section { id: "topics", title: "Topics", body: self.topics },
+            Section { id: "budget", title: "Error budget", body: self.budget },
             Section { id: "failures", title: "Failures", body: failures },
             Section { id: "risks", title: "Risks", body: risks },
             Section { id: "other", title: "Other results", body: html! { @for remark in &self.remarks { (remark) } } },
             Section { id: "notes", title: "Notes", body: paragraphs("text", notes) },
         ];
-        page_of_charts(&format!("Drill of {name}"), &head, &sections, &[], None)
+        page_of_charts(&format!("Drill of {name}"), &head, &sections, &self.panels, None)
     }
 }
 

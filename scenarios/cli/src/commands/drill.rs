@@ -132,6 +132,12 @@ fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<Prepar
             let sources = Sides { before, after: source };
             let mut gate = Gate::new(sources, args.origin(), args.whole, has_real_brokers).map_err(LoadError::from)?;
             select_failures(&mut gate.drills.after, args, seeds, chosen)?;
+            if gate.drills.after.budget_runs() > 0 {
+                note(
+                    "note: a comparison with a baseline leaves out [budget]; a drill without --baseline adds it up"
+                        .to_owned(),
+                );
+            }
             return Ok(Prepared::Compared { gate: Box::new(gate), baseline });
         }
         note(format!("note: {name} lacks this cluster, so it must pass on its own"));
@@ -256,7 +262,14 @@ fn estimate(drill: &Drill, options: &Options<'_>) -> String {
     let remedies =
         if options.tries_remedies { format!(", and {} more for each remedy", minutes(1)) } else { String::new() };
     let runs = count(durations.len() as u64 * passes, "run");
-    format!("this drill will take about {} for {runs}{remedies}; --only selects fewer failures", minutes(passes))
+    let budget = match drill.budget_runs() as u64 * options.seeds.count() {
+        0 => String::new(),
+        runs => format!("; the error budget adds at least {}", count(runs, "run")),
+    };
+    format!(
+        "this drill will take about {} for {runs}{remedies}{budget}; --only selects fewer failures",
+        minutes(passes)
+    )
 }
 
 fn exit(outcome: Outcome) -> Exit {
@@ -268,8 +281,8 @@ fn exit(outcome: Outcome) -> Exit {
 }
 
 /// A test case. The lines are its failure, or else its output.
-fn case((name, outcome, lines): (&str, Outcome, Vec<String>)) -> Case {
-    let mut case = ci::case(name, exit(outcome), &lines.join("\n"));
+fn case((name, outcome, lines): (String, Outcome, Vec<String>)) -> Case {
+    let mut case = ci::case(&name, exit(outcome), &lines.join("\n"));
     case.failure.iter_mut().zip(&lines).for_each(|(failure, first)| failure.message.clone_from(first));
     if case.failure.is_none() {
         case.output = lines.join("\n");

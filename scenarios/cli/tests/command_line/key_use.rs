@@ -128,7 +128,9 @@ fn a_drill_keeps_every_used_key() {
     }
     // The command line turns `time` and `world` into flags, each row has its own name, and only a plan has a checksum.
     // A drill turns damage into faults and replica lists, and guesses into further drills. `drill_deployments.rs` tests those.
+    // The budget has runs of its own, which `drill_budget.rs` tests.
     let others = [
+        ("budget", "*"),
         ("deployment", "down"),
         ("deployment", "guesses"),
         ("deployment", "out_of_sync"),

@@ -17,6 +17,7 @@ mod dense_hunts;
 mod deployments;
 mod deterministic;
 mod drill;
+mod drill_budget;
 mod drill_deployments;
 mod drill_risks;
 mod drill_settings;

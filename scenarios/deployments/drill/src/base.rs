@@ -1,7 +1,9 @@
 //! The scenario that every row of a drill starts from: the user's cluster under load, without faults.
 
+use std::collections::BTreeMap;
+
 use tribunal_explain::remedy::{Place, clients_of};
-use tribunal_language::{Aspect, Cluster, Scenario, Topic};
+use tribunal_language::{Aspect, Budget, Cluster, Rate, Scenario, Topic};
 use tribunal_reports::words::list;
 
 use crate::chosen::Chosen;
@@ -16,6 +18,12 @@ pub(crate) struct Base {
     pub(crate) scenario: Scenario,
     /// The topics, with those that a large cluster leaves out.
     pub(crate) all_topics: Vec<Topic>,
+    /// For each topic that a large cluster leaves out, the topic of its kind that runs.
+    pub(crate) stand_ins: BTreeMap<String, String>,
+    /// The user's rates that the runs have lowered, by the index of the workload. `None` if the runs must keep every rate.
+    pub(crate) lowered_rates: Option<BTreeMap<usize, Rate>>,
+    /// The user's error budget. The draft lacks it.
+    pub(crate) budget: Option<Budget>,
     /// The cluster as the user has it, with the replica lists of all topics.
     pub(crate) whole: Cluster,
     pub(crate) chosen: Chosen,

@@ -4,6 +4,18 @@ use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
 use tribunal_explain::remedy::Place;
 use tribunal_language::{Diagnostics, Fault, Scenario, Source};
 
+/// The keys of `[expect]` that limit waits.
+const OBJECTIVES: [&str; 8] = [
+    "availability",
+    "consumer_lag",
+    "consumer_stall",
+    "delivery_latency",
+    "latency",
+    "longest_outage",
+    "objectives",
+    "rebalance_time",
+];
+
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
@@ -32,6 +44,17 @@ impl Draft {
             expect: tables("expect").pop().unwrap_or_default(),
             ..Draft::default()
         }
+    }
+
+    /// The objectives of single topics and groups.
+    pub(crate) fn single_objectives(&self) -> impl Iterator<Item = &InlineTable> {
+        let all = self.expect.get("objectives").and_then(Value::as_array);
+        all.into_iter().flatten().filter_map(Value::as_inline_table)
+    }
+
+    /// Takes out every objective. `available_within` stays, because it defines a figure.
+    pub(crate) fn remove_objectives(&mut self) {
+        self.expect.retain(|key, _| !OBJECTIVES.contains(&key));
     }
 
     /// A table inside `[cluster]`.

@@ -65,6 +65,24 @@ pub(crate) struct Failure {
     pub(crate) refusal: Option<String>,
 }
 
+impl Failure {
+    /// A failure that only hits its target, and has the name of its kind.
+    pub(crate) fn plain(kind: Kind, target: Target) -> Failure {
+        Failure {
+            kind,
+            name: kind.name(),
+            title: kind.name(),
+            target,
+            probes: Vec::new(),
+            sought: None,
+            has_only_acks_all: false,
+            is_unlucky: false,
+            stretch: 1,
+            refusal: None,
+        }
+    }
+}
+
 #[derive(Clone, PartialEq)]
 pub(crate) enum Target {
     /// A zone, in a cluster that has none.
@@ -123,6 +141,11 @@ impl Target {
 }
 
 impl Kind {
+    /// Its name, as `--only` takes it.
+    fn name(self) -> String {
+        self.to_possible_value().expect("no kind is skipped").get_name().to_owned()
+    }
+
     /// Whether its result depends on the zones and machines of the nodes, or on the brokers that clients know.
     pub(crate) fn depends_on_location(self) -> bool {
         matches!(self, Kind::MachineLoss | Kind::ZoneLoss | Kind::ZoneSearch | Kind::BootstrapLoss)
@@ -183,7 +206,7 @@ impl Kind {
 pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
     let mut all = Vec::new();
     for &kind in Kind::value_variants() {
-        let word = kind.to_possible_value().expect("no kind is skipped").get_name().to_owned();
+        let word = kind.name();
         let usual = targets(kind, scenario).into_iter().map(|(target, who)| (target, kind.title(&who), false));
         let hidden = hidden_stops(kind, scenario).into_iter().map(|(target, title)| (target, title, true));
         for (nth, (target, title, has_only_acks_all)) in (1..).zip(usual.chain(hidden)) {
@@ -191,18 +214,8 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
             let name =
                 if nth > 1 || matches!(target, Target::Zone(_)) { format!("{word}-{nth}") } else { word.clone() };
             let probes = probes(&target, scenario);
-            all.push(Failure {
-                kind,
-                name,
-                title,
-                has_only_acks_all,
-                is_unlucky: target.is_unknown_to_placement(&scenario.cluster),
-                target,
-                probes,
-                sought: None,
-                stretch: 1,
-                refusal: None,
-            });
+            let is_unlucky = target.is_unknown_to_placement(&scenario.cluster);
+            all.push(Failure { name, title, has_only_acks_all, is_unlucky, probes, ..Failure::plain(kind, target) });
         }
     }
     all

@@ -37,6 +37,9 @@ impl Report<'_> {
                 .take(1)
                 .try_for_each(|(at, _)| self.save(&remedy.name, &self.rows.all[*at], &remedy.changes))?;
         }
+        if let Some(budget) = &self.budget {
+            budget.write(&self.budget_folder())?;
+        }
         let (path, page) = (self.page_path(), self.page()?);
         Ok(whole_file::write(&path, page).map_err(|source| ReportError::Io { path, source })?)
     }
@@ -75,6 +78,10 @@ impl Report<'_> {
         page_place(&self.runner.options.out.join("drill.html"))
     }
 
+    pub(crate) fn budget_folder(&self) -> PathBuf {
+        self.runner.options.out.join("budget")
+    }
+
     pub(crate) fn folder(&self, row: &Row, seed: u64) -> PathBuf {
         RunFolder::path_of(self.runner.options.out, &row.failure.name, seed)
     }
@@ -93,6 +100,9 @@ impl Report<'_> {
         let names = Vec::from_iter(columns.iter().map(|column| column.name));
         let mut page = DrillPage::new(self.runner.options.out, &names);
         page.topics(&self.overview());
+        if let Some(budget) = &self.budget {
+            page.budget(budget, self.relative(&self.budget_folder()));
+        }
         for (at, row) in self.rows.all.iter().enumerate() {
             if let Some(why) = &row.not_run {
                 page.skipped(&row.failure.title, &format!("not run: {why}"));

@@ -15,12 +15,14 @@
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs`, `confirmed.rs` |
 //! | the fewest faults that harm a topic, for `check` and for zones | `search/mod.rs` |
 //! | the other deployments that guesses allow | `guesses.rs`, `doubt.rs` |
+//! | a month's availability, from the frequency of each failure | `budget/mod.rs` |
 //! | the comparison with `--baseline` | `gate/mod.rs` |
 //! | the result | `risks.rs`, `causes.rs`, `output.rs`, `overview.rs`, `table.rs`, `files.rs` |
 //! | what `check`, `drill` and `compare` do with each key | `key_use/table.rs`, `key_use/mod.rs` |
 
 mod aims;
 mod base;
+mod budget;
 mod causes;
 mod change;
 mod changes;

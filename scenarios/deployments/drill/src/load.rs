@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::{Span, StableSort};
-use tribunal_language::{Acks, Commit, From, Group, Producer, RecordKeys, SCHEMAS, Scenario, Workload};
+use tribunal_language::{Acks, Commit, From, Group, Producer, Rate, RecordKeys, SCHEMAS, Scenario, Workload};
 use tribunal_reports::thousands;
 use tribunal_reports::words::list;
 
 use crate::base::Base;
-use crate::draft::{seconds, set, table};
+use crate::draft::{Draft, seconds, set, table};
 use crate::origin::Origin;
 
 /// Records per second of all producers, unless the partitions are more. An outage is exact to the time between two records.
@@ -77,7 +77,7 @@ pub(crate) fn request_timeout(scenario: &Scenario) -> Span {
 }
 
 /// Whether a producer can go on for any time, unlike one that sends a list of records.
-fn is_steady(producer: &Producer) -> bool {
+pub(crate) fn is_steady(producer: &Producer) -> bool {
     producer.file.is_none() && producer.at.is_none()
 }
 
@@ -117,11 +117,16 @@ fn write_to_every_partition(workloads: &mut [InlineTable]) {
 }
 
 /// The records per second that a drill sends to a topic: at least one for each partition.
-fn rate_of(base: &Base, name: &str) -> u64 {
+pub(crate) fn rate_of(base: &Base, name: &str) -> u64 {
     let topics = &base.scenario.topics;
     let all: u32 = topics.iter().map(|topic| topic.partitions).sum();
     let own = topics.iter().find(|topic| topic.name == name).map_or(1, |topic| topic.partitions);
     (f64::from(own) * (RATE / f64::from(all)).max(1.0)).ceil() as u64
+}
+
+/// The records per second of a rate.
+pub(crate) fn per_second(rate: Rate) -> f64 {
+    f64::from(rate.count) / rate.per.as_secs_f64()
 }
 
 fn run_throughout(base: &mut Base) -> Option<String> {
@@ -147,19 +152,26 @@ pub(crate) fn start_after_groups(base: &mut Base) {
     }
 }
 
+fn depends_on_rate(draft: &Draft) -> bool {
+    let mut tables = draft.workloads.iter().chain([&draft.cluster, &draft.expect]).chain(draft.single_objectives());
+    tables.any(|table| DEPENDS_ON_RATE.split(' ').any(|key| table.contains_key(key)))
+}
+
 fn lower_rates(base: &mut Base) -> Option<String> {
-    let tables = || base.draft.workloads.iter().chain([&base.draft.cluster, &base.draft.expect]);
-    if tables().any(|table| DEPENDS_ON_RATE.split(' ').any(|key| table.contains_key(key))) {
+    if depends_on_rate(&base.draft) {
         return None;
     }
     let mut lowered = Vec::new();
+    let mut own_rates = BTreeMap::new();
     for (at, producer) in producers(&base.scenario.workloads).filter(|(_, producer)| is_steady(producer)) {
         let most = rate_of(base, &producer.topic);
-        if producer.rate.is_some_and(|rate| f64::from(rate.count) / rate.per.as_secs_f64() > most as f64) {
+        if let Some(rate) = producer.rate.filter(|rate| per_second(*rate) > most as f64) {
+            own_rates.insert(at, rate);
             let written = base.draft.workloads[at].insert("rate", format!("{most}/s").into());
             lowered.extend(written.map(|_| format!("{most}/s for {}", producer.topic)));
         }
     }
+    base.lowered_rates = Some(own_rates);
     (!lowered.is_empty())
         .then(|| format!("the rate is lowered to {}, so a loss is smaller than yours; --whole keeps it", list(lowered)))
 }

@@ -17,6 +17,8 @@ pub enum NotRun {
     NoSecondReplica,
     /// The cluster has nothing that a failure of the selected kinds could hit.
     NoTarget,
+    /// The user has selected other failures.
+    NotSelected,
     /// It hits the links between brokers, and there is only one broker.
     OneBroker,
     /// The chosen world cannot inject it. This is the world's own sentence.
@@ -34,6 +36,7 @@ impl fmt::Display for NotRun {
             NotRun::NoRacks => "the brokers have no racks (broker.rack)",
             NotRun::NoSecondReplica => "no topic has a second replica",
             NotRun::NoTarget => "this cluster has no target for it",
+            NotRun::NotSelected => "--only leaves it out",
             NotRun::OneBroker => "the cluster has one broker",
             NotRun::Refused(why) => why,
             NotRun::ZoneIsGone => "no such zone is left",

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use tribunal_explain::Harm;
+use tribunal_reports::budget::{ErrorBudget, Standing};
 use tribunal_reports::words::{count, describe_world, duration, list, shown_note};
 
 use crate::causes::Cause;
@@ -31,7 +32,7 @@ pub enum Outcome {
     Inconclusive,
     /// A run has shown a risk that loses no record, such as a stop.
     AtRisk,
-    /// A record is lost, a property is violated, or a stop counts as a failure.
+    /// A record is lost, a property is violated, an error budget is missed, or a stop counts as a failure.
     Violated,
 }
 
@@ -44,6 +45,15 @@ impl Outcome {
             (Harm::Unknown, _) => Outcome::Inconclusive,
             _ if is_by_design => Outcome::Held,
             _ => Outcome::AtRisk,
+        }
+    }
+
+    /// That of a topic's error budget.
+    fn of_standing(standing: Standing) -> Outcome {
+        match standing {
+            Standing::NoObjective | Standing::Met | Standing::MetOnAverage => Outcome::Held,
+            Standing::Inconclusive => Outcome::Inconclusive,
+            Standing::Missed => Outcome::Violated,
         }
     }
 }
@@ -60,6 +70,8 @@ pub struct Report<'d> {
     pub(crate) is_interrupted: bool,
     /// The guess that decides between harm and none, if one does.
     pub(crate) doubt: Option<Doubt>,
+    /// `None` if the scenario has none, or the drill was interrupted.
+    pub(crate) budget: Option<ErrorBudget>,
     /// A last line for the summary.
     pub advice: Option<String>,
     /// What an import has understood, assumed and left out. These lines come before the notes.
@@ -133,7 +145,12 @@ impl Report<'_> {
         if self.doubt.is_some() { outcome.min(Outcome::Inconclusive) } else { outcome }
     }
 
-    /// That of the worst row, or of the partitions that have stopped before any fault. It is inconclusive if a guess decides.
+    pub(crate) fn outcome_of_budget(&self, standing: Standing) -> Outcome {
+        let outcome = Outcome::of_standing(standing);
+        if self.doubt.is_some() { outcome.min(Outcome::Inconclusive) } else { outcome }
+    }
+
+    /// That of the worst row, of the error budget, or of the partitions that have stopped before any fault. It is inconclusive if a guess decides.
     pub fn outcome(&self) -> Outcome {
         if self.doubt.is_some() {
             return Outcome::Inconclusive;
@@ -145,7 +162,8 @@ impl Report<'_> {
         } else {
             Outcome::Held
         };
-        self.rows.tried().map(|row| self.outcome_of(row)).fold(least, Ord::max)
+        let of_budget = self.budget.iter().map(|budget| self.outcome_of_budget(budget.standing()));
+        self.rows.tried().map(|row| self.outcome_of(row)).chain(of_budget).fold(least, Ord::max)
     }
 
     /// Whether every risk has had its search for a remedy.
@@ -184,6 +202,9 @@ impl Report<'_> {
         };
         let others = MEASURED.into_iter().filter(|harm| *harm != Harm::Lost && rows(*harm) > 0);
         answer.extend(others.map(|harm| format!("; {} in {}", harm.in_general(), rows(harm))));
+        if let Some(clause) = self.budget.as_ref().and_then(ErrorBudget::clause) {
+            answer += &format!("; {clause}");
+        }
         answer.extend(self.is_interrupted.then_some("; the drill was interrupted"));
         if let Some(doubt) = &self.doubt {
             answer += &format!("; {}", doubt.reservation());
@@ -361,8 +382,11 @@ impl Report<'_> {
             };
             format!("risk {rank}: {}{remedy}", risk.title())
         });
-        let rest =
-            risks.chain(self.not_simulated(IN_TERMINAL)).chain(self.unused_keys()).chain(summary[2..].iter().cloned());
+        let rest = risks
+            .chain(self.budget.iter().flat_map(ErrorBudget::conclusion))
+            .chain(self.not_simulated(IN_TERMINAL))
+            .chain(self.unused_keys())
+            .chain(summary[2..].iter().cloned());
         let verdict = format!("{} {}: {}", self.verdict(), self.runner.drill.name(), summary[0]);
         [verdict].into_iter().chain(rest.map(|line| format!("  {line}"))).collect()
     }
@@ -372,13 +396,15 @@ impl Report<'_> {
         let about = vec![format!("drill of {}: {}", self.runner.drill.name(), self.summary()[1])];
         let unused = self.unused_keys();
         let notes = self.notes().iter().filter(|note| !unused.contains(note)).map(|note| format!("  {note}")).collect();
-        let files = vec![
-            format!("scenario files: {}", self.runner.options.out.display()),
-            format!("report: {}", self.page_path().display()),
-        ];
+        let mut files = vec![format!("scenario files: {}", self.runner.options.out.display())];
+        if self.budget.is_some() {
+            files.push(format!("error budget as CSV and SVG: {}", self.budget_folder().display()));
+        }
+        files.push(format!("report: {}", self.page_path().display()));
+        let budget = self.budget.as_ref().map(ErrorBudget::lines).unwrap_or_default();
         let table =
             if self.rows.all.is_empty() { Vec::new() } else { table::lines(&self.rows, !self.runner.drill.is_sound()) };
-        let mut blocks = vec![[about, self.details()].concat(), table, notes, files, self.conclusion()];
+        let mut blocks = vec![[about, self.details()].concat(), table, budget, notes, files, self.conclusion()];
         blocks.retain(|block| !block.is_empty());
         blocks.join(&String::new())
     }
@@ -435,19 +461,29 @@ impl Report<'_> {
             "not_simulated": risks::not_simulated(drill), "sound_changes": self.sound_steps(),
             "shorter_waits": self.shorter_waits.as_ref().map(|remedy| self.remedy_json(remedy)),
             "release": drill.release(), "assumes": assumptions(&drill.base.scenario.cluster, |_| true),
-            "notes": self.notes(), "report": self.page_path().to_string_lossy(),
+            "notes": self.notes(), "report": self.page_path().to_string_lossy(), "budget": self.budget,
         });
         rows.chain([whole]).collect()
     }
 
-    /// The name, outcome and lines of a test case with the ranked answer, and of one for each row.
-    pub fn cases(&self) -> Vec<(&str, Outcome, Vec<String>)> {
+    /// The name, outcome and lines of a test case with the ranked answer, of one for each row, and of one for each topic
+    /// of the error budget.
+    pub fn cases(&self) -> Vec<(String, Outcome, Vec<String>)> {
         let rows = self.rows.all.iter().enumerate().filter(|(_, row)| row.not_run.is_none()).map(|(at, row)| {
             let mut lines = self.findings(at);
             lines.push(format!("replay: {}", row.worst().measured.run.replay_command()));
-            (row.failure.title.as_str(), self.outcome_of(row), lines)
+            (row.failure.title.clone(), self.outcome_of(row), lines)
         });
         let answer = [self.conclusion(), vec![format!("  {}", self.summary()[1])], self.details()].concat();
-        [("risks", self.outcome(), answer)].into_iter().chain(rows).collect()
+        [("risks".to_owned(), self.outcome(), answer)].into_iter().chain(rows).chain(self.budget_cases()).collect()
+    }
+
+    fn budget_cases(&self) -> Vec<(String, Outcome, Vec<String>)> {
+        let Some(budget) = &self.budget else { return Vec::new() };
+        let cases = budget.topics.iter().map(|topic| {
+            let lines = [topic.sentence()].into_iter().chain(budget.gaps.iter().cloned());
+            (format!("error budget of {}", topic.topic), self.outcome_of_budget(topic.result), lines.collect())
+        });
+        cases.collect()
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
 use tribunal_explain::Harm;
+use tribunal_reports::budget::Standing;
 use tribunal_reports::overview::{Cell, Grade, Overview, Row};
 use tribunal_reports::words::count;
 use tribunal_reports::{Outage, TopicFigures};
@@ -37,16 +38,18 @@ impl Report<'_> {
         let seen = self.seen();
         let has_column = |harm: &Harm| USUAL.contains(harm) || seen.iter().any(|one| one.harm == *harm);
         let harms = Vec::from_iter(MEASURED.into_iter().filter(has_column));
-        let mut kinds = BTreeMap::<Vec<usize>, Vec<&str>>::new();
+        let mut kinds = BTreeMap::<(Vec<usize>, Option<Standing>), Vec<&str>>::new();
         for topic in &self.runner.drill.base.all_topics {
             let own = (0..seen.len()).filter(|place| self.concerns(&seen[*place], &topic.name));
-            kinds.entry(own.collect()).or_default().push(&topic.name);
+            kinds.entry((own.collect(), self.standing_of(&topic.name))).or_default().push(&topic.name);
         }
-        let mut rows = Vec::from_iter(kinds.iter().map(|(places, names)| {
+        let mut rows = Vec::from_iter(kinds.iter().map(|((places, standing), names)| {
             let of = |harm: Harm| Vec::from_iter(places.iter().map(|at| &seen[*at]).filter(|one| one.harm == harm));
             let failures = Vec::from_iter(harms.iter().map(|harm| failures(&of(*harm))));
-            let cells = Vec::from_iter(harms.iter().map(|harm| self.cell(&of(*harm))));
-            let mut row = Row::new(in_words(names), self.result(&cells, places.iter().map(|at| &seen[*at])));
+            let mut cells = Vec::from_iter(harms.iter().map(|harm| self.cell(&of(*harm))));
+            cells.extend(standing.map(budget_cell));
+            let result = self.result(&cells, places.iter().map(|at| &seen[*at]), *standing);
+            let mut row = Row::new(in_words(names), result);
             row.cells = cells;
             (failures, row)
         }));
@@ -55,6 +58,9 @@ impl Report<'_> {
         overview.verdict.text = self.verdict().to_owned();
         overview.headline = format!("{}: {}", self.runner.drill.name(), self.summary()[0]);
         overview.columns = harms.iter().map(|harm| harm.in_general().to_owned()).collect();
+        if self.budget.is_some() {
+            overview.columns.push("error budget".to_owned());
+        }
         overview.legend = "A cell counts the failures that do this harm.".to_owned();
         overview.notes = self.conclusion().iter().skip(1).map(|line| line.trim_start().to_owned()).collect();
         overview
@@ -63,6 +69,12 @@ impl Report<'_> {
     /// The Markdown of a step's summary.
     pub fn step_summary(&self) -> String {
         self.overview().step_summary(Some(&self.page_path()))
+    }
+
+    /// How a topic compares with its error budget. `None` without a budget.
+    fn standing_of(&self, name: &str) -> Option<Standing> {
+        let topics = &self.budget.as_ref()?.topics;
+        topics.iter().find(|topic| topic.topic == name).map(|topic| topic.result)
     }
 
     /// Those of the gravest risk first.
@@ -147,19 +159,34 @@ impl Report<'_> {
         cell
     }
 
-    fn result<'s>(&self, cells: &[Cell], seen: impl Iterator<Item = &'s Seen<'s>> + Clone) -> Cell {
+    fn result<'s>(
+        &self,
+        cells: &[Cell],
+        seen: impl Iterator<Item = &'s Seen<'s>> + Clone,
+        standing: Option<Standing>,
+    ) -> Cell {
+        let lacks_result =
+            standing == Some(Standing::Inconclusive) || seen.clone().any(|one| one.harm == Harm::Unknown);
         let grade = cells.iter().map(|cell| cell.grade).max().unwrap_or_default();
         match grade {
             _ if self.doubt.is_some() => Cell::new(Grade::Doubtful, "INCONCLUSIVE"),
             Grade::Bad => Cell::new(grade, "FAIL"),
-            _ if self.is_interrupted || seen.clone().any(|one| one.harm == Harm::Unknown) => {
-                Cell::new(Grade::Doubtful, "INCONCLUSIVE")
-            }
+            _ if self.is_interrupted || lacks_result => Cell::new(Grade::Doubtful, "INCONCLUSIVE"),
             Grade::Doubtful if seen.clone().all(|one| one.is_by_design) => Cell::new(grade, "AS DESIGNED"),
             Grade::Doubtful => Cell::new(grade, "AT RISK"),
             _ => Cell::new(grade, "PASS"),
         }
     }
+}
+
+fn budget_cell(standing: Standing) -> Cell {
+    let grade = match standing {
+        Standing::NoObjective => Grade::Missing,
+        Standing::Met | Standing::MetOnAverage => Grade::Good,
+        Standing::Inconclusive => Grade::Doubtful,
+        Standing::Missed => Grade::Bad,
+    };
+    Cell::new(grade, standing.text())
 }
 
 fn failures(seen: &[&Seen<'_>]) -> usize {

@@ -1,5 +1,6 @@
 //! Turns the user's scenario into the one that every row of a drill starts from.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use tribunal_language::{Diagnostics, Scenario, Source, Topic, Workload};
@@ -54,6 +55,9 @@ impl Base {
             name: scenario.name.clone(),
             draft,
             all_topics: scenario.topics.clone(),
+            stand_ins: BTreeMap::new(),
+            lowered_rates: None,
+            budget: scenario.budget.clone(),
             whole: scenario.cluster.clone(),
             chosen,
             lagging: Lagging::of(&scenario.cluster),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_language::{Topic, Workload};
+use tribunal_language::{Budget, Topic, Workload};
 use tribunal_reports::words::{count, list};
 
 use crate::base::Base;
@@ -17,15 +17,16 @@ const MAX_PARTITIONS: u32 = 100;
 /// neither have a partition for every broker. Of topics with replica lists, it keeps a partition for each [`Placement`]
 /// of all its replicas and of those in sync. Each of the `required` topics is a kind of its own.
 pub(crate) fn topics(base: &mut Base, origin: Origin, required: &[String]) {
-    let Base { draft, scenario, notes, whole, lagging, .. } = base;
+    let Base { draft, scenario, notes, whole, lagging, budget, stand_ins, .. } = base;
     let partitions = |topics: &[Topic]| topics.iter().map(|topic| topic.partitions).sum::<u32>();
     let (brokers, before) = (scenario.cluster.brokers, (scenario.topics.len(), partitions(&scenario.topics)));
     if before.1 <= MAX_PARTITIONS {
         return;
     }
-    let named: BTreeSet<&String> = (scenario.workloads.iter().flat_map(Workload::topics))
-        .chain(scenario.expect.allow_on.iter().map(|allowed| &allowed.topic))
-        .collect();
+    let mut named = BTreeSet::from_iter(scenario.workloads.iter().flat_map(Workload::topics).cloned());
+    named.extend(scenario.expect.allow_on.iter().map(|allowed| allowed.topic.clone()));
+    named.extend(draft.single_objectives().filter_map(|table| Some(table.get("topic")?.as_str()?.to_owned())));
+    named.extend(budget.iter().flat_map(Budget::named_topics).cloned());
     let is_used = |topic: &Topic| named.contains(&topic.name) || is_reserved(&scenario.workloads, &topic.name);
     // A written workload may name a partition by its index.
     let names_partitions =
@@ -36,6 +37,7 @@ pub(crate) fn topics(base: &mut Base, origin: Origin, required: &[String]) {
     let mut all: Vec<_> = scenario.topics.drain(..).zip(draft.topics.drain(..)).collect();
     let mut kinds = Vec::<(Topic, BTreeSet<[Placement<'_>; 2]>)>::new();
     let mut kept = vec![None; all.len()];
+    let mut kind_of = vec![0; all.len()];
     let (used, unused): (Vec<_>, Vec<_>) = (0..all.len()).partition(|at| is_used(&all[*at].0));
     for at in used.into_iter().chain(unused) {
         let (topic, lists) = (&all[at].0, whole.replicas_of(&all[at].0.name).unwrap_or_default());
@@ -45,7 +47,8 @@ pub(crate) fn topics(base: &mut Base, origin: Origin, required: &[String]) {
         let known = kinds.iter().position(|(known, _)| *known == kind);
         kinds.extend(known.is_none().then(|| (kind, BTreeSet::new())));
         let (last, stays) = (kinds.len() - 1, known.is_none() || is_used(topic));
-        let (placements, mut leaders) = (&mut kinds[known.unwrap_or(last)].1, BTreeSet::new());
+        kind_of[at] = known.unwrap_or(last);
+        let (placements, mut leaders) = (&mut kinds[kind_of[at]].1, BTreeSet::new());
         let mut own = Vec::from_iter(0..lists.len());
         own.retain(|&index| {
             let list = &lists[index];
@@ -61,6 +64,14 @@ pub(crate) fn topics(base: &mut Base, origin: Origin, required: &[String]) {
             own.extend((0..lists.len()).find(is_longest));
         }
         kept[at] = (stays || !own.is_empty()).then_some(own);
+    }
+
+    for at in (0..all.len()).filter(|at| kept[*at].is_none()) {
+        let of_kind = (0..all.len()).filter(|other| kind_of[*other] == kind_of[at] && kept[*other].is_some());
+        // A reserved topic gets no producer, and so may have no sends.
+        let stand_in =
+            of_kind.map(|other| &all[other].0.name).min_by_key(|name| is_reserved(&scenario.workloads, name));
+        stand_ins.extend(stand_in.map(|name| (all[at].0.name.clone(), name.clone())));
     }
 
     let most = (MAX_PARTITIONS / 2 / kept.iter().flatten().count() as u32).max(brokers);

@@ -1,5 +1,6 @@
 //! The faults of each failure, and their times.
 
+mod occurrence;
 mod restarts;
 
 use tribunal_contract::Span;
@@ -11,7 +12,7 @@ use tribunal_reports::Outage;
 
 use crate::aims::Partition;
 use crate::causes::Cause;
-use crate::draft::{Draft, seconds, table};
+use crate::draft::{Draft, seconds, set, table};
 use crate::failures::{Failure, Kind, Target, has_transactions};
 use crate::load::{self, groups, request_timeout};
 use crate::nodes::Node;
@@ -35,9 +36,6 @@ const MAINTENANCE: u64 = 10;
 const BEFORE_FAILURE: u64 = 3;
 /// A fault waits for no timeout beyond this many seconds. A longer outage counts as a stop.
 const LONGEST_TIMEOUT: u64 = 360;
-/// The keys of `[expect]` that limit waits.
-pub(crate) const OBJECTIVES: [&str; 6] =
-    ["availability", "consumer_lag", "delivery_latency", "latency", "longest_outage", "rebalance_time"];
 
 pub(crate) struct Schedule {
     faults: Vec<Fault>,
@@ -79,6 +77,12 @@ impl Schedule {
     /// The seconds of the whole run.
     pub(crate) fn duration(&self) -> u64 {
         self.end + self.rest + RECOVERY
+    }
+
+    /// A cluster's scenario with these faults and this duration.
+    pub(crate) fn draft(&self, cluster: &Draft) -> Draft {
+        let head = table! { "duration" => seconds(self.duration()) };
+        Draft { head, faults: self.faults.clone(), ..cluster.clone() }
     }
 
     /// Whether only the end of the failure has ended an outage.
@@ -153,6 +157,13 @@ fn whole(span: Span) -> u64 {
 impl Failure {
     /// Its faults, or why it does not apply.
     pub(crate) fn schedule(&self, scenario: &Scenario, pace: Pace) -> Result<Schedule, NotRun> {
+        let mut schedule = self.without_damage(scenario, pace)?;
+        schedule.keep_down(&scenario.cluster, pace);
+        Ok(schedule)
+    }
+
+    /// Its own faults, without those for the nodes that are down in the user's cluster.
+    fn without_damage(&self, scenario: &Scenario, pace: Pace) -> Result<Schedule, NotRun> {
         let [failover, silence, restart] =
             [pace.failover, pace.silence, pace.restart].map(|usual| usual * self.stretch);
         let times = Times { scenario, pace: Pace { failover, silence, restart, ..pace } };
@@ -164,7 +175,6 @@ impl Failure {
         if self.probes.iter().any(|probe| probe.internal == Internal::Transactions) || has_transactions(scenario) {
             schedule.rest += pace.loading + RECOVERY;
         }
-        schedule.keep_down(&scenario.cluster, pace);
         Ok(schedule)
     }
 
@@ -176,22 +186,17 @@ impl Failure {
         (cluster, scenario): (&Draft, &Scenario),
         seeds: Seeds,
     ) -> Draft {
-        let head = table! {
+        let mut head = table! {
             "name" => &self.name,
             "about" => format!("Drill of {drill}: {}.", self.title),
             "seeds" => seeds.to_string(),
-            "duration" => seconds(schedule.duration()),
         };
-        let mut draft = Draft { head, faults: schedule.faults.clone(), ..cluster.clone() };
-        // Kafka's writes wait for a stalled disk. Those of safe brokers wait only for their syncs.
-        if self.kind == Kind::DiskStall && !scenario.cluster.predicts_kafka() {
-            flush_every_write(&mut draft);
-        }
+        let mut draft = schedule.draft(cluster);
+        set(&mut head, draft.head);
+        draft.head = head;
+        self.prepare_target(&mut draft, scenario);
         if self.kind.hits_several() {
-            draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
-        }
-        if let Target::Bootstrap(short) = &self.target {
-            short.put_consumers_in_groups(&mut draft, scenario);
+            draft.remove_objectives();
         }
         for at in self.hiding_producers(scenario).into_iter().rev() {
             draft.workloads.remove(at);
@@ -200,9 +205,25 @@ impl Failure {
         if self.is_unlucky {
             unlucky::place_on(&self.target.nodes(&scenario.cluster), &mut draft, scenario);
         }
-        let is_severe = self.target.zone().is_some() || self.sought.is_some();
-        self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, is_severe));
+        self.add_probes(&mut draft, scenario);
         draft
+    }
+
+    /// Changes in a draft what would keep the faults from having their effect.
+    pub(crate) fn prepare_target(&self, draft: &mut Draft, scenario: &Scenario) {
+        // Kafka's writes wait for a stalled disk. Those of safe brokers wait only for their syncs.
+        if self.kind == Kind::DiskStall && !scenario.cluster.predicts_kafka() {
+            flush_every_write(draft);
+        }
+        if let Target::Bootstrap(short) = &self.target {
+            short.put_consumers_in_groups(draft, scenario);
+        }
+    }
+
+    /// Adds the failure's own clients to a draft.
+    pub(crate) fn add_probes(&self, draft: &mut Draft, scenario: &Scenario) {
+        let is_severe = self.target.zone().is_some() || self.sought.is_some();
+        self.probes.iter().for_each(|probe| probe.add(draft, scenario, is_severe));
     }
 
     /// The indexes of the producers whose records would hide the stop that the failure looks for, ascending.
@@ -221,7 +242,8 @@ impl Sought {
             draft.of_cluster("features").insert(Features::ELIGIBLE_LEADERS, 0.into());
         }
         if self.internal.is_some() {
-            (draft.topics, draft.workloads, draft.expect) = Default::default();
+            (draft.topics, draft.workloads) = Default::default();
+            draft.expect.retain(|key, _| key == "available_within");
             if draft.cluster.contains_key("assignment") {
                 draft.of_cluster("assignment").retain(|topic, _| Internal::BOTH.iter().any(|own| own.name() == topic));
             }

@@ -11,10 +11,11 @@ use crate::remedies::Trials;
 use crate::risks::{self, Risk};
 use crate::row::Rows;
 use crate::runner::Runner;
-use crate::{guesses, run_rows};
+use crate::{budget, guesses, run_rows};
 
 impl Drill {
-    /// Runs the failures, ranks the risks that they show, searches for remedies, and tries the scenario's guesses.
+    /// Runs the failures, ranks the risks that they show, searches for remedies, tries the scenario's guesses, and adds up its
+    /// error budget.
     /// [`Report::write`] writes their files.
     pub fn run<'d>(&'d self, options: &'d Options<'d>) -> Result<Report<'d>, RunError> {
         let runner = Runner::new(self, options);
@@ -40,14 +41,20 @@ impl Drill {
             shorter_waits,
             is_interrupted: is_interrupted(),
             doubt: None,
+            budget: None,
             advice: None,
             imported: Vec::new(),
         };
         report.doubt = unless_interrupted(guesses::doubt(&report))?.flatten();
+        // The guesses are compared by the rows alone, so the budget comes after them.
+        if !is_interrupted() {
+            report.budget = unless_interrupted(budget::of_month(&report.runner))?.flatten();
+        }
         // The drill of another deployment may have been cut short, and then says nothing.
         if is_interrupted() {
             report.is_interrupted = true;
             report.doubt = None;
+            report.budget = None;
         }
         Ok(report)
     }

@@ -86,7 +86,7 @@ pub fn title(table: &str) -> String {
     match table {
         "top" => "top level".to_owned(),
         "deployment" => table.to_owned(),
-        "cluster" | "expect" | "serve" | "sweep" => format!("[{table}]"),
+        "budget" | "cluster" | "expect" | "serve" | "sweep" => format!("[{table}]"),
         "consumer" | "group" | "listener" | "producer" | "registry" | "share-group" => format!("kind = \"{table}\""),
         _ => format!("[[{table}]]"),
     }

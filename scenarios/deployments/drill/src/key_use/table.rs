@@ -61,6 +61,12 @@ pub const ROWS: &[Row] = &[
     ),
     row("top: duration", SPEED, named("a drill has its own seeds and durations", "--seeds chooses the seeds"), Used),
     row("fault: *", CHECK_FAULTS, DRILL_FAULTS, Used),
+    row(
+        "budget: *",
+        named("the check counts faults, not sends", "`tribunal drill` adds up the error budget"),
+        Used,
+        named("a comparison has no error budget", "`tribunal drill` adds it up"),
+    ),
     row("sweep: *", ONE_VALUE, ONE_VALUE, ONE_VALUE),
     row(
         "serve: *; app: *; delivery: *; registry_outage: *; schema: *; image: *",
@@ -187,7 +193,7 @@ pub const ROWS: &[Row] = &[
         Used,
     ),
     row(
-        "expect: latency delivery_latency availability longest_outage consumer_lag rebalance_time",
+        "expect: latency delivery_latency availability longest_outage consumer_lag consumer_stall rebalance_time objectives",
         CHECK_EXPECT,
         named(
             "the objectives do not apply to the failures of two or more replicas",
@@ -195,5 +201,5 @@ pub const ROWS: &[Row] = &[
         ),
         Used,
     ),
-    row("expect: also_never protocol_rules eventually", CHECK_EXPECT, Used, Used),
+    row("expect: also_never protocol_rules eventually available_within", CHECK_EXPECT, Used, Used),
 ];
