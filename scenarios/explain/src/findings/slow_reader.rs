@@ -100,7 +100,7 @@ impl<'r> FinishedRun<'r> {
                 let readers = if names_group { vec![self.group_reader(scope.group?)] } else { self.consumer_readers() };
                 slowest(readers, violation.at).filter(|slow| 2.0 * slow.backlog >= missed.value as f64)
             }
-            Measure::Delivery(_) => {
+            Measure::Delivery(_) | Measure::Stall => {
                 let topic = violation.partition?.topic;
                 let mut readers = self.consumer_readers();
                 readers.extend(self.groups().map(|group| self.group_reader(group)));
@@ -108,7 +108,7 @@ impl<'r> FinishedRun<'r> {
                 let wait_s = length_s(&(missed.onset..violation.at));
                 slowest(readers, violation.at).filter(|slow| 2.0 * slow.backlog / slow.read_rate >= wait_s)
             }
-            _ => None,
+            Measure::Availability | Measure::Latency(_) | Measure::Outage | Measure::Rebalance => None,
         }
     }
 
