@@ -400,7 +400,7 @@ class Chart extends Zoomable {
       g.globalAlpha = cell.strength; g.fillStyle = Colours.of(cell.colour);
       g.fillRect(from, y + 2, to - from, 18);
       g.globalAlpha = 1;
-      if (!cell.written) continue;
+      if (!cell.shows_text) continue;
       if (to - from > 6) { g.strokeStyle = Colours.of(cell.colour); g.strokeRect(from + 0.5, y + 2.5, to - from - 1, 17); }
       const start = Math.max(from, this.left) + 4;
       if (g.measureText(cell.text).width + 6 < Math.min(to, this.width - this.right) - start) {

@@ -19,7 +19,7 @@ impl Scope {
     }
 
     /// Whether the reads of a partition by a group, or by a consumer without one, belong to it.
-    pub(crate) fn has_reading(&self, group: Option<&str>, partition: &str) -> bool {
+    pub(crate) fn includes_reader(&self, group: Option<&str>, partition: &str) -> bool {
         match self {
             Scope::Group(own) => group == Some(own),
             Scope::Cluster | Scope::Topic(_) => self.has_partition(partition),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::figures::reading::Reading;
-use crate::pages::charts::{Scene, TimeRange, panels, write_pictures};
+use crate::pages::charts::{Scene, TimeRange, check_places, panels, write_pictures};
 use crate::pages::report_options::ReportOptions;
 use crate::words::list;
 use crate::{ReportError, RunFolder, Scope};
@@ -75,6 +75,7 @@ impl Excerpt {
             panels = panels.into_iter().filter(|panel| panel.timed).map(|panel| range.cut_panel(panel)).collect();
         }
         let folder = out.map_or_else(|| run.path().join(self.folder_name()), Path::to_owned);
+        check_places(&panels, &folder)?;
         write_pictures(&panels, &scene, &folder, options.png)?;
         let figures = series.key_figures.as_ref().and_then(|figures| figures.of(&self.scope));
         Ok(SavedCharts { folder, figures: figures.map(|figures| figures.line_as(&self.scope)) })

@@ -67,9 +67,9 @@ impl Share {
 
     /// The share that was acknowledged promptly, as objectives count it, from 0 to 1. `None` without sends. Producers retry
     /// for minutes, so nearly every send succeeds in the end.
-    pub(crate) fn prompt(&self) -> Option<f64> {
-        let SendCounts { sends, prompt, .. } = self.sum();
-        (sends > 0).then(|| prompt as f64 / sends as f64)
+    pub(crate) fn availability(&self) -> Option<f64> {
+        let SendCounts { sends, available, .. } = self.sum();
+        (sends > 0).then(|| available as f64 / sends as f64)
     }
 }
 

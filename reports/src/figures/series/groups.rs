@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedMap, StableSort};
 
-use crate::figures::bins::Binned;
+use crate::figures::bins::{Binned, Bins};
 use crate::figures::data::Data;
 use crate::figures::operations::by_partition;
 use crate::figures::totals::Reader;
@@ -60,6 +60,13 @@ pub struct CommitLag {
     pub partition: String,
     /// The lag in records at the end of each bin in which it has changed, from the first commit on. It is never `None`.
     pub records: Binned<Option<i64>>,
+}
+
+impl CommitLag {
+    /// Each of the `bins` from the first commit on, with the lag in records at its end.
+    pub(crate) fn since_first_commit(&self, bins: Bins) -> impl Iterator<Item = (usize, i64)> {
+        self.records.carried(bins).enumerate().filter_map(|(bin, records)| Some((bin, (*records?)?)))
+    }
 }
 
 impl GroupSeries {

@@ -42,7 +42,7 @@ impl PartitionHarm {
 
     /// The milliseconds of its outages, and its unavailable sends.
     pub(crate) fn unavailability(&self) -> (u64, u64) {
-        ((self.outages_in_all_s() * 1e3) as u64, self.sends.sends.saturating_sub(self.sends.prompt))
+        ((self.outages_in_all_s() * 1e3) as u64, self.sends.sends.saturating_sub(self.sends.available))
     }
 
     pub(crate) fn badness(&self) -> Badness {

@@ -164,7 +164,7 @@ fn availability(series: &Series, sums: &Sums, sheet: &mut Sheet) -> csv::Result<
 
 fn share_rows(share: &Share, [of, name]: [&str; 2], sheet: &mut Sheet) -> csv::Result<()> {
     for (bin, counts) in share.counts.iter() {
-        let [sends, acknowledged, available] = [counts.sends, counts.acknowledged, counts.prompt].map(Cell::count);
+        let [sends, acknowledged, available] = [counts.sends, counts.acknowledged, counts.available].map(Cell::count);
         sheet.row(&[StartOf(bin), Text(of), Text(name), sends, acknowledged, available])?;
     }
     Ok(())

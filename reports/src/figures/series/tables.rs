@@ -136,7 +136,7 @@ fn partitions(series: &Series, _: &Data, sheet: &mut Sheet) -> csv::Result<()> {
             Text(&harm.partition),
             harm.lost.map_or(Empty, Cell::count),
             Cell::count(harm.sends.sends),
-            Cell::count(harm.sends.prompt),
+            Cell::count(harm.sends.available),
             Cell::count(harm.outages_s.len()),
             Decimal(harm.outages_in_all_s()),
             Cell::count(harm.leader_changes),

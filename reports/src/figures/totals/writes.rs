@@ -52,18 +52,18 @@ pub struct SendCounts {
     /// The number of those that were acknowledged, at any later time.
     pub acknowledged: u64,
     /// The number of those that were acknowledged in time to count as available.
-    pub prompt: u64,
+    pub available: u64,
 }
 
 impl From<[u64; 3]> for SendCounts {
-    fn from([sends, acknowledged, prompt]: [u64; 3]) -> SendCounts {
-        SendCounts { sends, acknowledged, prompt }
+    fn from([sends, acknowledged, available]: [u64; 3]) -> SendCounts {
+        SendCounts { sends, acknowledged, available }
     }
 }
 
 impl From<SendCounts> for [u64; 3] {
     fn from(counts: SendCounts) -> [u64; 3] {
-        [counts.sends, counts.acknowledged, counts.prompt]
+        [counts.sends, counts.acknowledged, counts.available]
     }
 }
 
@@ -72,7 +72,7 @@ impl SendCounts {
     pub(crate) fn add(&mut self, other: &SendCounts) {
         self.sends += other.sends;
         self.acknowledged += other.acknowledged;
-        self.prompt += other.prompt;
+        self.available += other.available;
     }
 }
 
@@ -127,7 +127,7 @@ impl Writes {
             return;
         }
         let is_available = is_acknowledged && !is_late;
-        let counts = SendCounts { sends: 1, acknowledged: is_acknowledged.into(), prompt: is_available.into() };
+        let counts = SendCounts { sends: 1, acknowledged: is_acknowledged.into(), available: is_available.into() };
         stream.counts.entry(bin).add(&counts);
         if let Some(number) = op.partition {
             let partition = grown(&mut self.partitions, number);

@@ -78,7 +78,15 @@ impl ErrorBudget {
         let from = allowed_s(least, self.month_s);
         let to = from + end_s * 0.004;
         let text = format!("the objective of {} allows {}", objective(least), time(from));
-        (to <= end_s).then_some(Cell { row, from, to, colour: OBJECTIVE_COLOUR, strength: 1.0, text, written: false })
+        (to <= end_s).then_some(Cell {
+            row,
+            from,
+            to,
+            colour: OBJECTIVE_COLOUR,
+            strength: 1.0,
+            text,
+            shows_text: false,
+        })
     }
 }
 
@@ -106,7 +114,7 @@ fn bar(row: usize, month: &Month, coloured: &[&str]) -> Vec<Cell> {
         let to = from + cost.unavailable_s.mean;
         let colour = FAILURE_COLOURS.get(rank(&cost.failure)).copied().unwrap_or(OTHER_COLOUR);
         let text = format!("{} {}", cost.failure, part(cost.share()));
-        cells.push(Cell { row, from, to, colour, strength: 0.6, text, written: true });
+        cells.push(Cell { row, from, to, colour, strength: 0.6, text, shows_text: true });
         from = to;
     }
     cells
@@ -115,7 +123,7 @@ fn bar(row: usize, month: &Month, coloured: &[&str]) -> Vec<Cell> {
 fn range_cell(row: usize, month: &Month) -> Cell {
     let (from, to) = (month.unavailable_s.least, month.unavailable_s.most);
     let text = range(month.unavailable_s, time);
-    Cell { row, from, to, colour: RANGE_COLOUR, strength: 0.3, text, written: true }
+    Cell { row, from, to, colour: RANGE_COLOUR, strength: 0.3, text, shows_text: true }
 }
 
 /// The meaning of each colour that a cell has.

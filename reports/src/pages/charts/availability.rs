@@ -19,7 +19,8 @@ pub(super) fn panels(view: View<'_>, topics: &Worst<Sums>) -> Vec<Panel> {
 
 /// The share of available sends in each bin, as a line for the whole and one for each topic.
 fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) -> Panel {
-    let name = |whose: &str, share: &Share| format!("{whose}: {}", share.prompt().map(percent).unwrap_or_default());
+    let name =
+        |whose: &str, share: &Share| format!("{whose}: {}", share.availability().map(percent).unwrap_or_default());
     let mut layers = Vec::new();
     for (nth, topic) in topics.shown.iter().enumerate() {
         let [_, topic_name] = topic.scope.columns();
@@ -37,7 +38,7 @@ fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) 
 }
 
 fn percentages(share: &Share, data: &Data) -> Vec<(f64, f64)> {
-    by_bin(share.counts.iter().map(|(bin, counts)| (bin, 100.0 * counts.prompt as f64 / counts.sends as f64)), data)
+    by_bin(share.counts.iter().map(|(bin, counts)| (bin, 100.0 * counts.available as f64 / counts.sends as f64)), data)
 }
 
 /// An axis that begins at zero unless all values are close to 100, and that leaves room above that.
@@ -70,7 +71,7 @@ fn by_partitions(view: View<'_>) -> Panel {
             colour: GREY,
             strength: 1.0,
             text,
-            written: true,
+            shows_text: true,
         });
     }
     let legend = [(BLUE, "all"), (ORANGE, "some"), (VERMILLION, "none"), (GREY, "outage")];
@@ -84,16 +85,16 @@ fn share_cells(data: &Data, row: usize, share: &Share) -> Vec<Cell> {
     let mut cells = Vec::<Cell>::new();
     for (bin, counts) in share.counts.iter() {
         let (from, to) = (data.bins.start_s(bin), data.bins.start_s(bin + 1));
-        if counts.prompt < counts.sends {
-            let (colour, strength) = if counts.prompt == 0 { (VERMILLION, 0.85) } else { (ORANGE, 0.75) };
-            let text = format!("{} of {} sends were available", counts.prompt, counts.sends);
-            cells.push(Cell { row, from, to, colour, strength, text, written: false });
+        if counts.available < counts.sends {
+            let (colour, strength) = if counts.available == 0 { (VERMILLION, 0.85) } else { (ORANGE, 0.75) };
+            let text = format!("{} of {} sends were available", counts.available, counts.sends);
+            cells.push(Cell { row, from, to, colour, strength, text, shows_text: false });
         } else if let Some(last) = cells.last_mut().filter(|last| last.colour == BLUE && (last.to - from).abs() < 1e-9)
         {
             last.to = to;
         } else {
             let text = "all sends were available".to_owned();
-            cells.push(Cell { row, from, to, colour: BLUE, strength: 0.35, text, written: false });
+            cells.push(Cell { row, from, to, colour: BLUE, strength: 0.35, text, shows_text: false });
         }
     }
     cells

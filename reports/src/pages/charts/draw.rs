@@ -259,10 +259,10 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
             // The shade of a fault must not change the colour of a cell.
             self.rectangle(corners, WHITE.filled())?;
             self.rectangle(corners, colour(cell.colour).mix(cell.strength).filled())?;
-            if cell.written && to - from > 6 {
+            if cell.shows_text && to - from > 6 {
                 self.rectangle(corners, colour(cell.colour).stroke_width(1))?;
             }
-            if cell.written && width_of(&cell.text, SMALL_SIZE) + 8 <= to - from {
+            if cell.shows_text && width_of(&cell.text, SMALL_SIZE) + 8 <= to - from {
                 let ink = if cell.strength > 0.8 { WHITE } else { INK };
                 let style = font(SMALL_SIZE, HPos::Left, VPos::Center).color(&ink);
                 self.text(&cell.text, (from + 4, y + ROW_HEIGHT / 2), style)?;

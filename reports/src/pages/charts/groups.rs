@@ -38,7 +38,8 @@ fn lag(View { data, series, sums }: View<'_>) -> Panel {
     {
         layers.push(level(data, format!("peak lag: {}", thousands(measured)), GREY, measured as f64));
     }
-    let title = format!("Consumer lag: the highest in each {} s", data.bins.width_s);
+    let bin_s = (data.bins.width_s * 1e3).round() / 1e3;
+    let title = format!("Consumer lag: the highest in each {bin_s} s");
     counts("lag", &title, "records", data, layers).noting(worst.note(if sums.scope.is_group() {
         "lines"
     } else {
@@ -49,12 +50,10 @@ fn lag(View { data, series, sums }: View<'_>) -> Panel {
 /// The records that each group has not committed yet, at the end of each bin.
 fn uncommitted(View { data, series, sums }: View<'_>) -> Panel {
     let mut sums_by_group = SortedMap::<&str, SortedMap<usize, i64>>::new();
-    for lag in series.groups.lag.iter().filter(|lag| sums.scope.has_reading(Some(&lag.group), &lag.partition)) {
+    for lag in series.groups.lag.iter().filter(|lag| sums.scope.includes_reader(Some(&lag.group), &lag.partition)) {
         let by_bin = sums_by_group.entry(&lag.group).or_default();
-        for (bin, records) in lag.records.carried(data.bins).enumerate() {
-            if let Some(Some(records)) = records {
-                *by_bin.entry(bin).or_default() += records;
-            }
+        for (bin, records) in lag.since_first_commit(data.bins) {
+            *by_bin.entry(bin).or_default() += records;
         }
     }
     let worst = Worst::of(sums_by_group, MOST_LINES, |(_, by_bin)| by_bin.values().max().copied());
@@ -71,7 +70,7 @@ fn uncommitted(View { data, series, sums }: View<'_>) -> Panel {
 fn owners(View { data, series, sums }: View<'_>) -> Panel {
     let is_same_row = |a: &Owned, b: &Owned| a.group == b.group && a.partition == b.partition;
     let all_rows = series.groups.owners.chunk_by(is_same_row);
-    let in_scope = all_rows.filter(|row| sums.scope.has_reading(Some(&row[0].group), &row[0].partition));
+    let in_scope = all_rows.filter(|row| sums.scope.includes_reader(Some(&row[0].group), &row[0].partition));
     let worst = Worst::of(in_scope, MOST_ROWS - MOST_REBALANCE_ROWS, |row| row.len());
     let groups = SortedSet::from_iter(worst.shown.iter().map(|row| row[0].group.as_str()));
     let members = SortedSet::from_iter(worst.shown.iter().copied().flatten().map(|owned| owned.member.as_str()));
@@ -113,10 +112,10 @@ fn rebalance_cell(row: usize, rebalance: &Rebalance, data: &Data) -> Cell {
     let text = format!("{:.2} s to generation {generation}, {}", ended_s - began_s, count(members.into(), "member"));
     // A rebalance without a length must still be seen.
     let to = ended_s.max(began_s + data.bins.width_s / 10.0);
-    Cell { row, from: began_s.max(0.0), to, colour: GREY, strength: 1.0, text, written: false }
+    Cell { row, from: began_s.max(0.0), to, colour: GREY, strength: 1.0, text, shows_text: false }
 }
 
 fn owner_cell(row: usize, owned: &Owned, colour: u8) -> Cell {
     let text = format!("{} since generation {}", owned.member, owned.generation);
-    Cell { row, from: owned.from_s.max(0.0), to: owned.to_s, colour, strength: 0.4, text, written: false }
+    Cell { row, from: owned.from_s.max(0.0), to: owned.to_s, colour, strength: 0.4, text, shows_text: false }
 }

@@ -40,7 +40,7 @@ pub(crate) use panels::View;
 pub use panels::panels;
 pub(crate) use parts::lines;
 pub use parts::{axis, log_axis};
-pub(crate) use pictures::write_pictures;
+pub(crate) use pictures::{check_places, write_pictures};
 pub use range::TimeRange;
 pub(crate) use replicas::offsets;
 pub(crate) use reruns::reruns_panel;

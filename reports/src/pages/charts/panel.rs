@@ -127,10 +127,10 @@ pub struct Cell {
     pub colour: u8,
     /// The strength of the colour, from 0 to 1.
     pub strength: f64,
-    /// The text shown when the reader points at it, and written in it if `written` is set and it fits.
+    /// The text shown when the reader points at it, and written in it with `shows_text` if it fits.
     pub text: String,
     /// Whether the text is written in the cell, or only shown when the reader points at it.
-    pub written: bool,
+    pub shows_text: bool,
 }
 
 /// The range around a line.

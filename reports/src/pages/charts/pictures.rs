@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::layout::WIDTH;
 use super::{DrawError, Panel, Scene, png, svg};
 use crate::ReportError;
 
@@ -23,6 +24,21 @@ pub(crate) fn write_pictures(
         if also_png {
             png(panel, scene, &path.with_extension("png")).map_err(undrawn)?;
         }
+    }
+    Ok(())
+}
+
+/// Refuses a folder in which the pictures of these charts would replace a user's own files.
+///
+/// # Errors
+/// If a file has the name of a picture, and is no earlier chart.
+pub(crate) fn check_places(panels: &[Panel], folder: &Path) -> Result<(), ReportError> {
+    let beginning_of_chart = format!("<svg width=\"{WIDTH}\" height=");
+    for panel in panels {
+        let svg_path = folder.join(format!("{}.svg", panel.id));
+        // A PNG has no such mark, but an earlier chart is never without its SVG.
+        let path = if svg_path.exists() { svg_path } else { svg_path.with_extension("png") };
+        crate::files::own_file::check(&path, &beginning_of_chart).map_err(ReportError::io(&path))?;
     }
     Ok(())
 }

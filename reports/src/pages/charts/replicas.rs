@@ -127,7 +127,7 @@ fn leadership(id: &str, data: &Data, partitions: &[PartitionHistory]) -> Panel {
             let Some(broker) = state.leader else { continue };
             leaders.insert(broker);
             let (colour, text) = (colour_of_broker(broker, data), format!("b{broker} epoch {}", state.epoch));
-            cells.push(Cell { row, from: state.since_s, to, colour, strength: 0.4, text, written: true });
+            cells.push(Cell { row, from: state.since_s, to, colour, strength: 0.4, text, shows_text: true });
         }
     }
     let legend = leaders.iter().map(|broker| (colour_of_broker(*broker, data), format!("b{broker}"))).collect();
@@ -151,7 +151,7 @@ fn isr(id: &str, data: &Data, partitions: &[PartitionHistory]) -> Panel {
                 Condition::Offline => (1.0, "offline".to_owned()),
             };
             let colour = colour_of(state.condition);
-            cells.push(Cell { row, from: state.since_s, to, colour, strength, text, written: true });
+            cells.push(Cell { row, from: state.since_s, to, colour, strength, text, shows_text: true });
         }
     }
     let conditions = [Condition::InSync].into_iter().chain(Condition::UNHEALTHY);

@@ -66,8 +66,8 @@ impl Comparison {
 
     fn availability_over_time(&self) -> Panel {
         let percentage = |moments: &[&Moment]| {
-            let (prompt, sends) = moments.iter().fold((0, 0), |(a, b), one| (a + one.prompt, b + one.sends));
-            (sends > 0).then(|| 100.0 * prompt as f64 / sends as f64)
+            let (available, sends) = moments.iter().fold((0, 0), |(a, b), one| (a + one.available, b + one.sends));
+            (sends > 0).then(|| 100.0 * available as f64 / sends as f64)
         };
         let runs = self.groups.iter().flat_map(|group| &group.runs);
         let times = SortedSet::from_iter(runs.map(|run| format!("{} s", run.available_within_s)));

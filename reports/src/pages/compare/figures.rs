@@ -88,7 +88,7 @@ impl Figures {
             moments: moments(data, sums),
             end_s: data.run.end_s,
             faults: data.faults.iter().filter(|fault| fault.happened()).map(Fault::of).collect(),
-            available: key_figure(|key| key.availability).or(sums.sends.prompt()),
+            available: key_figure(|key| key.availability).or(sums.sends.availability()),
             available_within_s: data.available_within_s(),
             key,
             doubt,
@@ -143,7 +143,12 @@ fn moments(data: &Data, sums: &Sums) -> Vec<Moment> {
     for (bin, counts) in sums.sends.counts.iter() {
         let latencies = sums.latency.send.by_bin.iter().find(|latencies| latencies.bin == bin);
         let p99_ms = latencies.map(|latencies| latencies.quantiles_ms).map(|[_, _, p99_ms, _]| p99_ms.max(LEAST_MS));
-        moments.push(Moment { at_s: data.bins.middle_s(bin), sends: counts.sends, prompt: counts.prompt, p99_ms });
+        moments.push(Moment {
+            at_s: data.bins.middle_s(bin),
+            sends: counts.sends,
+            available: counts.available,
+            p99_ms,
+        });
     }
     moments
 }
@@ -154,7 +159,7 @@ pub(super) struct Moment {
     pub(super) at_s: f64,
     pub(super) sends: u64,
     /// Those that were acknowledged promptly.
-    pub(super) prompt: u64,
+    pub(super) available: u64,
     /// `None` if all were refused at once.
     pub(super) p99_ms: Option<f64>,
 }

@@ -18,7 +18,7 @@ const MOST_ROWS: usize = 25;
 pub(super) fn section(View { data, series, sums }: View<'_>) -> Html {
     let recoveries = series.recovery.rows.iter().filter(|row| sums.scope.has_partition(&row.partition));
     let (internal, own): (Vec<_>, Vec<_>) = recoveries.partition(|row| is_internal(&row.partition));
-    let availability = sums.sends.prompt();
+    let availability = sums.sends.availability();
     if availability.is_none() && own.is_empty() && internal.is_empty() {
         return Html::default();
     }

@@ -7,6 +7,7 @@ mod availability;
 mod cursor;
 mod cycle;
 mod drill;
+mod head;
 mod html;
 mod hunt;
 mod latency;

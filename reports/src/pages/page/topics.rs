@@ -96,7 +96,7 @@ pub(super) fn partitions(view: View<'_>) -> Html {
 fn partition_row(harm: &PartitionHarm) -> Vec<String> {
     let dash = || "–".to_owned();
     let length = |seconds: f64| if seconds > 0.0 { duration(seconds) } else { dash() };
-    let availability = (harm.sends.sends > 0).then(|| harm.sends.prompt as f64 / harm.sends.sends as f64);
+    let availability = (harm.sends.sends > 0).then(|| harm.sends.available as f64 / harm.sends.sends as f64);
     let mut row = vec![
         harm.partition.clone(),
         harm.lost.map_or_else(dash, thousands),

@@ -100,6 +100,10 @@ fn the_charts_of_one_topic_and_time_are_saved() {
     }
     assert!(!isr.contains("audit") && !isr.contains("\n10\n"), "{isr}");
 
+    fs::write(folder.join("isr.svg"), "<svg>mine</svg>").unwrap();
+    let beside_mine = tribunal(&folder, &["report", "s/0x0", "--topic", "orders", "--out", "."]);
+    assert!(!beside_mine.status.success() && read(&folder, "isr.svg") == "<svg>mine</svg>");
+
     let unknown = tribunal(&folder, &["report", "s/0x0", "--topic", "payments"]);
     assert!(err(&unknown).contains("the run has no topic payments; it has orders and audit"), "{}", err(&unknown));
     let too_late = tribunal(&folder, &["report", "s/0x0", "--from", "1h"]);

@@ -98,21 +98,24 @@ impl FinishedRun<'_> {
 
     /// The line that divides a harm among its partitions, the worst first. `None` if the headline says as much.
     pub(super) fn harm_by_partition(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
-        let mut counts = Vec::new();
-        let (counted, most_in_headline) = if lead.class == Class::Loss {
-            for id in partitions_with_losses(violations).iter() {
-                counts.extend(self.measures.losses.get(id).map(|loss| (*id, loss.count)));
-            }
-            ("lost records", 1)
-        } else {
-            for id in partitions_of(lead.property(), violations).iter().flatten() {
-                counts.push((*id, self.measures.cases.get(&(lead.property(), Some(*id))).copied().unwrap_or(1)));
-            }
-            ("cases", MOST_NAMED)
-        };
-        if counts.len() <= most_in_headline {
-            return None;
+        if lead.class == Class::Loss {
+            let lost_in = |id: &TopicIdPartition| Some((*id, self.measures.losses.get(id)?.count));
+            let losses = Vec::from_iter(partitions_with_losses(violations).iter().filter_map(lost_in));
+            // The headline has the count of a single partition.
+            return (losses.len() > 1).then(|| format!("lost records: {}", self.worst_first(losses)));
         }
+        let mut cases = Vec::new();
+        for id in partitions_of(lead.property(), violations).iter().flatten() {
+            // A violation that was added after the cases were counted is one case.
+            let count = self.measures.cases.get(&(lead.property(), Some(*id))).copied().unwrap_or(1);
+            cases.push((*id, count));
+        }
+        let headline_names_all = cases.len() <= MOST_NAMED;
+        (!headline_names_all).then(|| format!("cases: {}", self.worst_first(cases)))
+    }
+
+    /// Lists a count for each partition, the greatest first. If they are too many, the rest is added up.
+    fn worst_first(&self, mut counts: Vec<(TopicIdPartition, u64)>) -> String {
         counts.stable_sort_by_key(|(_, number)| Reverse(*number));
         let (listed, rest) = counts.split_at(counts.len().min(MOST_LISTED));
         let mut parts =
@@ -121,7 +124,7 @@ impl FinishedRun<'_> {
             let sum = thousands(rest.iter().map(|(_, number)| number).sum());
             parts.push(format!("{sum} in {}", count(rest.len() as u64, "more partition")));
         }
-        Some(format!("{counted}: {}", parts.join(" · ")))
+        parts.join(" · ")
     }
 
     /// Adds the run's whole loss to the first line of each finding that has only a part of it, and to that of the first finding.

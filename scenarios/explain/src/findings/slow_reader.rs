@@ -30,6 +30,10 @@ const LEAST_CALM_SHARE: f64 = 0.2;
 const BUSY_SHARE: f64 = 0.9;
 /// A fault counts if it causes this share of the backlog, or lowers the reader's rate by this share.
 const NOTABLE_SHARE: f64 = 0.1;
+/// A reader that keeps up is still a batch behind now and then. That is less than the records of this many seconds.
+const BATCH_S: f64 = 0.5;
+/// A slow reader explains a lag or a wait if its backlog accounts for this share of it.
+const EXPLAINING_SHARE: f64 = 0.5;
 
 /// A group or a consumer, with what was written for it.
 struct Reader<'r> {
@@ -40,7 +44,33 @@ struct Reader<'r> {
     clients: Vec<(NodeId, &'r ReaderPace)>,
 }
 
+/// The records per second that a reader has read, and that were written for it.
+#[derive(Clone, Copy)]
+struct Rates {
+    read_rate: f64,
+    write_rate: f64,
+    /// The length of the time over which they were measured.
+    seconds: f64,
+}
+
+impl Rates {
+    /// Whether the difference of the two rates is more than a batch, and a notable part of a backlog of so many records.
+    fn explain_backlog(self, backlog: f64) -> bool {
+        let unread = (self.write_rate - self.read_rate) * self.seconds;
+        let batch = self.write_rate * BATCH_S;
+        self.read_rate > 0.0 && unread >= batch && unread >= NOTABLE_SHARE * backlog
+    }
+}
+
 impl Reader<'_> {
+    /// Its rates over some times. `None` if those are too short to say.
+    fn rates(&self, times: &[Range<Time>]) -> Option<Rates> {
+        let seconds = total(times, length_s);
+        let read_rate = total(times, |time| self.read(time)) / seconds;
+        let write_rate = total(times, |time| self.written(time)) / seconds;
+        (seconds >= SHORTEST_S).then_some(Rates { read_rate, write_rate, seconds })
+    }
+
     fn written(&self, time: &Range<Time>) -> f64 {
         self.written.iter().map(|curve| curve.during(time)).sum()
     }
@@ -84,32 +114,51 @@ impl<'r> FinishedRun<'r> {
     /// The slow reader that explains most of a lag, of a late delivery or of a group that does not catch up.
     pub(super) fn slow_reader(&self, scope: &Scope<'r>) -> Option<SlowReader<'r>> {
         let violation = scope.violation;
-        let slowest = |readers: Vec<Reader<'r>>, until: Time| {
-            let slow = readers.into_iter().filter_map(|reader| self.if_slow(reader, until));
-            slow.max_by(|one, other| one.backlog.total_cmp(&other.backlog))
-        };
         if violation.property == Property::GroupStuck {
-            // A member that polls too late loses its partitions again and again, which has steps of its own.
-            let group = scope.group.filter(|group| self.first_overrun(Some(group)).is_none())?;
-            return slowest(vec![self.group_reader(group)], violation.at).filter(|slow| !slow.busy_members.is_empty());
+            return self.slow_stuck_group(scope.group?, violation.at);
         }
         let missed = self.missed(violation)?;
         match missed.objective.measure {
-            Measure::Lag => {
-                let names_group = !violation.subjects.is_empty();
-                let readers = if names_group { vec![self.group_reader(scope.group?)] } else { self.consumer_readers() };
-                slowest(readers, violation.at).filter(|slow| 2.0 * slow.backlog >= missed.value as f64)
-            }
+            Measure::Lag => self.slow_reader_behind_lag(scope, missed.value),
             Measure::Delivery(_) | Measure::Stall => {
-                let topic = violation.partition?.topic;
-                let mut readers = self.consumer_readers();
-                readers.extend(self.groups().map(|group| self.group_reader(group)));
-                readers.retain(|reader| reader.topics.contains(&topic));
-                let wait_s = length_s(&(missed.onset..violation.at));
-                slowest(readers, violation.at).filter(|slow| 2.0 * slow.backlog / slow.read_rate >= wait_s)
+                self.slow_reader_behind_wait(violation.partition?.topic, missed.onset..violation.at)
             }
             Measure::Availability | Measure::Latency(_) | Measure::Outage | Measure::Rebalance => None,
         }
+    }
+
+    /// A group that has not caught up by `until`, if that is because its members are busy.
+    fn slow_stuck_group(&self, group: &'r Group, until: Time) -> Option<SlowReader<'r>> {
+        // Such a member loses its partitions again and again, which has steps of its own.
+        let has_member_that_polls_too_late = self.first_overrun(Some(group)).is_some();
+        if has_member_that_polls_too_late {
+            return None;
+        }
+        self.if_slow(self.group_reader(group), until).filter(|slow| !slow.busy_members.is_empty())
+    }
+
+    /// The slow reader whose backlog is most of a lag of so many records.
+    fn slow_reader_behind_lag(&self, scope: &Scope<'r>, lag: u64) -> Option<SlowReader<'r>> {
+        // The violation has its group as its subject. For a consumer without a group it has none.
+        let is_of_group = !scope.violation.subjects.is_empty();
+        let readers = if is_of_group { vec![self.group_reader(scope.group?)] } else { self.readers_without_group() };
+        self.slowest(readers, scope.violation.at).filter(|slow| slow.backlog >= EXPLAINING_SHARE * lag as f64)
+    }
+
+    /// The slow reader of a topic that needs most of a record's `wait` to work through its backlog.
+    fn slow_reader_behind_wait(&self, topic: Uuid, wait: Range<Time>) -> Option<SlowReader<'r>> {
+        let mut readers = self.readers_without_group();
+        readers.extend(self.groups().map(|group| self.group_reader(group)));
+        readers.retain(|reader| reader.topics.contains(&topic));
+        let slow = self.slowest(readers, wait.end)?;
+        let catching_up_s = slow.backlog / slow.read_rate;
+        (catching_up_s >= EXPLAINING_SHARE * length_s(&wait)).then_some(slow)
+    }
+
+    /// Among the readers that are slow until a time, the one with the greatest backlog.
+    fn slowest(&self, readers: Vec<Reader<'r>>, until: Time) -> Option<SlowReader<'r>> {
+        let slow = readers.into_iter().filter_map(|reader| self.if_slow(reader, until));
+        slow.max_by(|one, other| one.backlog.total_cmp(&other.backlog))
     }
 
     fn group_reader(&self, group: &'r Group) -> Reader<'r> {
@@ -119,7 +168,7 @@ impl<'r> FinishedRun<'r> {
     }
 
     /// The consumers without a group that read a whole topic. Writes are not counted for single partitions.
-    fn consumer_readers(&self) -> Vec<Reader<'r>> {
+    fn readers_without_group(&self) -> Vec<Reader<'r>> {
         let mut readers = Vec::new();
         for (node, pace) in self.events.work.pace.readers.iter() {
             let Some(first) = pace.partitions.iter().next() else { continue };
@@ -137,34 +186,38 @@ impl<'r> FinishedRun<'r> {
         Reader { name, group, topics, written, clients }
     }
 
-    /// The figures of a reader, if it is slow until a time.
+    /// The figures of a reader, if it is slow until a time: it falls behind its producers, and either its members are busy or
+    /// nothing else holds it up.
     fn if_slow(&self, reader: Reader<'r>, until: Time) -> Option<SlowReader<'r>> {
-        let growth = reader.growth(until)?;
-        let calm = self.without_faults(&growth, reader.group);
-        let has_calm = total(&calm, length_s) >= LEAST_CALM_SHARE * length_s(&growth);
-        let times = if has_calm { calm } else { vec![growth.clone()] };
-        let seconds = total(&times, length_s);
-        if seconds < SHORTEST_S {
+        let time_of_growth = reader.growth(until)?;
+        let calm_times = self.without_faults(&time_of_growth, reader.group);
+        let has_calm_times = total(&calm_times, length_s) >= LEAST_CALM_SHARE * length_s(&time_of_growth);
+        let measured_times = if has_calm_times { calm_times } else { vec![time_of_growth.clone()] };
+        let rates = reader.rates(&measured_times)?;
+        let backlog = reader.deficit(&time_of_growth);
+        if !rates.explain_backlog(backlog) {
             return None;
         }
-        let read_rate = total(&times, |time| reader.read(time)) / seconds;
-        let write_rate = total(&times, |time| reader.written(time)) / seconds;
-        let backlog = reader.deficit(&growth);
-        // A reader that keeps up is still a batch behind now and then.
-        let own_deficit = (write_rate - read_rate) * seconds;
-        let falls_behind =
-            read_rate > 0.0 && own_deficit >= (write_rate * SHORTEST_S / 2.0).max(NOTABLE_SHARE * backlog);
-
-        let busy_members = reader.busy_members(&times);
-        // Aborted records are written and never read.
-        let is_unhindered = has_calm && !self.has_transactions && !self.stalls_during(&reader, &growth);
-        if !falls_behind || (busy_members.is_empty() && !is_unhindered) {
+        let busy_members = reader.busy_members(&measured_times);
+        // Aborted records are written and never read, so with transactions the rates differ for any reader.
+        let has_other_reason = !has_calm_times || self.has_transactions || self.stalls_during(&reader, &time_of_growth);
+        if busy_members.is_empty() && has_other_reason {
             return None;
         }
-        let slowing = self.faults.iter().filter(|fault| self.slows_down(fault, &reader, &growth, read_rate));
+        let Rates { read_rate, write_rate, .. } = rates;
+        let slowing = self.faults.iter().filter(|fault| self.slows_down(fault, &reader, &time_of_growth, read_rate));
         let slowing_faults = slowing.map(|fault| fault.fault).collect();
         let Reader { name, group, .. } = reader;
-        Some(SlowReader { name, group, growth, backlog, read_rate, write_rate, busy_members, slowing_faults })
+        Some(SlowReader {
+            name,
+            group,
+            growth: time_of_growth,
+            backlog,
+            read_rate,
+            write_rate,
+            busy_members,
+            slowing_faults,
+        })
     }
 
     /// The parts of a time in which no fault has an effect.

@@ -13,7 +13,8 @@ enum Needed {
     Group,
 }
 
-const KEYS: [(&str, Needed); 7] = [
+/// The key of each objective, with the clients that it measures.
+const MEASURED_CLIENTS: [(&str, Needed); 7] = [
     ("latency", Needed::Writer),
     ("availability", Needed::Writer),
     ("longest_outage", Needed::Writer),
@@ -74,27 +75,29 @@ fn group_of(workload: &Workload) -> Option<&str> {
     }
 }
 
-/// Reports each limit in the table at `path` that has no client or no percentile.
+/// Reports the limits in the table at `path` that would measure nothing.
 fn check_limits(cx: &mut Context, setup: &Setup<'_>, path: &str, part: &PartLimits) {
-    for (key, needed) in KEYS {
-        let key_path = format!("{path}.{key}");
-        if cx.has(&key_path)
-            && let Some(label) = lack(cx, setup, part, needed)
-        {
-            cx.error_at(&key_path, format!("`{key}` would measure nothing"), label);
+    let refuse = |cx: &mut Context, key: &str, reason: &str| {
+        cx.error_at(&format!("{path}.{key}"), format!("`{key}` would measure nothing"), reason);
+    };
+    for (key, clients) in MEASURED_CLIENTS {
+        let is_written = cx.has(&format!("{path}.{key}"));
+        if is_written && let Some(reason) = why_without_clients(cx, setup, part, clients) {
+            refuse(cx, key, &reason);
         }
     }
     for (key, percentiles) in [("latency", part.limits.latency), ("delivery_latency", part.limits.delivery_latency)] {
-        // A misspelt percentile has its own message.
-        if percentiles == Some(Percentiles::default()) && cx.diagnostics.0.is_empty() {
-            let message = format!("`{key}` would measure nothing");
-            cx.error_at(&format!("{path}.{key}"), message, "name a percentile, such as p99");
+        let has_no_percentile = percentiles == Some(Percentiles::default());
+        // A misspelt percentile also leaves the table without any, and has been reported as an unknown key.
+        let may_be_misspelt = !cx.diagnostics.0.is_empty();
+        if has_no_percentile && !may_be_misspelt {
+            refuse(cx, key, "name a percentile, such as p99");
         }
     }
 }
 
 /// Why the topic or group of `part` has none of the `needed` clients. `None` if it has some, or may get them from elsewhere.
-fn lack(cx: &Context, setup: &Setup<'_>, part: &PartLimits, needed: Needed) -> Option<String> {
+fn why_without_clients(cx: &Context, setup: &Setup<'_>, part: &PartLimits, needed: Needed) -> Option<String> {
     let has_client = setup.workloads.iter().any(|workload| is_measured(workload, part, needed));
     let has_unknown_clients = cx.plan || cx.clients != Clients::Workloads;
     let of_topic = part.topic.as_ref().map_or(String::new(), |topic| format!(" of topic {topic}"));

@@ -10,7 +10,7 @@ use crate::ReportError;
 use crate::files::hunt::{FailureRecord, HuntRecord};
 use crate::pages::charts::{Axis, Draw, Layer, Panel, Scene, write_pictures};
 use crate::pages::page::html::{folded, milliseconds, table};
-use crate::pages::page::{Section, answer, charts, run};
+use crate::pages::page::{Section, answer, charts, head};
 use crate::pages::report_options::ReportOptions;
 use crate::words::{count, thousands};
 
@@ -59,7 +59,7 @@ fn write(record: &Path, options: ReportOptions, problem: Option<&str>) -> Result
 
 fn sections(hunt: &HuntRecord, panels: &[Panel]) -> Vec<Section> {
     let checked = html! {
-        (run::properties(&hunt.properties()))
+        (head::properties(&hunt.properties()))
         @for (name, share) in hunt.excused_shares() { p { code { (name) } " excused " (share) "." } }
     };
     let ids: Vec<&str> = panels.iter().map(|panel| panel.id.as_str()).collect();
@@ -166,9 +166,9 @@ fn panels(hunt: &HuntRecord) -> Vec<Panel> {
 }
 
 fn never(hunt: &HuntRecord) -> Html {
-    let reached = html! { ul class="chips" { @for name in hunt.reached.keys() { (run::chip(name, true)) } } };
+    let reached = html! { ul class="chips" { @for name in hunt.reached.keys() { (head::chip(name, true)) } } };
     html! {
-        ul class="chips" { @for name in hunt.never_reached() { (run::chip(name, false)) } }
+        ul class="chips" { @for name in hunt.never_reached() { (head::chip(name, false)) } }
         (folded("reached", &reached))
     }
 }
