@@ -47,6 +47,7 @@ fn unavailable_s(drill: &Value, name: &str) -> [f64; 3] {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_long_run_is_within_the_range() {
     // A drill leaves out the file's faults, and a run its budget. The run is the month with less rest between the failures.
     let keys = "duration = '160s'\nfault = [\n\
@@ -66,6 +67,7 @@ fn a_long_run_is_within_the_range() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_stop_costs_its_length_and_misses_the_objective() {
     let keys = "[budget]\navailability = '99.99%'\nfailures.broker-crash = { frequency = '6/month', for = '2h' }";
     let folder = shop("stop", "{ name = 'single', partitions = 1, replication = 1 }", keys);
@@ -105,6 +107,7 @@ fn sends_may_be_unavailable_without_a_failure() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_reduced_cluster_keeps_every_figure_and_objective() {
     let others = (0..40).map(|n| format!("{{ name = 't{n}', partitions = 3, replication = 3, min_insync = 2 }}"));
     let keys = "expect.objectives = [{ topic = 't7', longest_outage = '1s' }, { group = 'billing', consumer_stall = '1m' }]\n\

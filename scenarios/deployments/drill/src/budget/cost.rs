@@ -42,8 +42,7 @@ impl Case<'_> {
             return Ok(as_run(&run(self.lasts)?, self.lasts));
         }
         let (once, twice) = (run(usual)?, run(usual.times(2))?);
-        let has_failed_over = once.iter().zip(&twice).all(|(once, twice)| twice.unavailable <= once.unavailable);
-        if has_failed_over {
+        if self.growth_s(meter, &once, &twice).iter().all(|growth_s| *growth_s == 0.0) {
             return Ok(as_run(&twice, usual.times(2)));
         }
 
@@ -52,10 +51,22 @@ impl Case<'_> {
         if self.lasts <= shorter + longer {
             return Ok(as_run(&run(self.lasts)?, self.lasts));
         }
-        let (shorter_s, longer_s) = (self.added_s(&run(shorter)?), self.added_s(&run(longer)?));
+        let (in_shorter, in_longer) = (run(shorter)?, run(longer)?);
         let further_steps = (self.lasts - longer).as_secs_f64() / (longer - shorter).as_secs_f64();
-        let extended = |(shorter_s, longer_s): (f64, f64)| longer_s + (longer_s - shorter_s).max(0.0) * further_steps;
-        Ok(Cost { of_topics_s: shorter_s.into_iter().zip(longer_s).map(extended).collect(), simulated: longer })
+        let mut cost = as_run(&in_longer, longer);
+        for (cost_s, growth_s) in cost.of_topics_s.iter_mut().zip(self.growth_s(meter, &in_shorter, &in_longer)) {
+            *cost_s += growth_s * further_steps;
+        }
+        Ok(cost)
+    }
+
+    /// The unavailable time that a longer failure has cost each topic beyond a shorter one.
+    fn growth_s(&self, meter: &Meter<'_>, shorter: &[Sends], longer: &[Sends]) -> Vec<f64> {
+        let topics = meter.runner.drill.present.scenario.topics.iter().enumerate();
+        let growths = topics.map(|(index, topic)| {
+            self.quiet[index].map_or(0.0, |quiet| quiet.growth_s(shorter[index], longer[index], topic.partitions))
+        });
+        growths.collect()
     }
 
     /// The unavailable time that the failure has added to each topic in a run.

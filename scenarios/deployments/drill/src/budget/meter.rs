@@ -16,6 +16,9 @@ use crate::schedule::Schedule;
 /// The seconds of the two runs without a failure. Only their difference counts, which leaves out the start of the clients.
 pub(super) const QUIET_RUNS: [u64; 2] = [10, 130];
 
+/// The unavailable sends by which two runs may differ only because their target returns at another moment.
+const SENDS_BY_CHANCE: f64 = 3.0;
+
 /// Why a budget lacks a figure.
 pub(super) enum Unmeasured {
     /// The drill cannot go on.
@@ -43,7 +46,7 @@ pub(super) fn unless_failed<T>(result: Result<T, Unmeasured>) -> Result<Result<T
 #[derive(Clone, Copy)]
 pub(super) struct Sends {
     all: u64,
-    pub(super) unavailable: u64,
+    unavailable: u64,
     /// The length of the run.
     seconds: u64,
 }
@@ -80,6 +83,16 @@ impl Quiet {
         let further_seconds = run.seconds.saturating_sub(self.first.seconds) as f64;
         let anyway = self.first.unavailable as f64 + self.unavailable_per_second * further_seconds;
         (run.unavailable as f64 - anyway).max(0.0) / self.sends_per_second
+    }
+
+    /// The unavailable time that a longer failure has added beyond a shorter one, in a topic with so many partitions. It is 0 if
+    /// chance explains the difference, because a failure of hours would multiply that.
+    pub(super) fn growth_s(self, shorter: Sends, longer: Sends, partitions: u32) -> f64 {
+        let growth_s = self.added_s(longer) - self.added_s(shorter);
+        let of_stopped_partition_s = longer.seconds.saturating_sub(shorter.seconds) as f64 / f64::from(partitions);
+        // At a very low rate, even a stop costs only a few sends.
+        let by_chance_s = (SENDS_BY_CHANCE / self.sends_per_second).min(of_stopped_partition_s / 2.0);
+        if growth_s > by_chance_s { growth_s } else { 0.0 }
     }
 }
 
