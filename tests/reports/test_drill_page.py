@@ -31,7 +31,7 @@ def test_error_budget_has_its_tables_and_chart(chromium, tmp_path):
     (tmp_path / "shop.toml").write_text("""
         name = "shop"
         topic = [{ name = "orders", partitions = 3, replication = 3, min_insync = 2 }, { name = "logs", replication = 1 }]
-        budget = { availability = "99.999%", failures = { broker-crash = "4/month" } }
+        budget = { availability = "99.998%", failures.broker-crash = { frequency = "4/month", for = "1m" } }
     """)
     out = tmp_path / "out"
     tribunal("drill", tmp_path / "shop.toml", "--only", "broker-crash", "--seeds", "0..1", "--no-remedies", "--out", out, code=100)
