@@ -48,6 +48,7 @@ def test_error_budget_has_its_tables_and_chart(chromium, tmp_path):
     assert worst.text.startswith("logs") and "missed" in worst.text and "broker-crash 100%" in worst.text
     assert other.text.startswith("orders") and "met" in other.text
     assert "failures do not overlap" in budget.text
-    assert "error budget" in budget.find_element(By.TAG_NAME, "canvas").get_attribute("aria-label")
+    chart = budget.find_element(By.CSS_SELECTOR, "[data-panels]")
+    assert "shop: the error budget of a month" in chart.text and chart.find_element(By.TAG_NAME, "canvas").is_displayed()
     files = [link.get_dom_attribute("href") for link in budget.find_elements(By.CSS_SELECTOR, "p a")]
     assert len(files) == 3 and all((out / file).is_file() for file in files)
