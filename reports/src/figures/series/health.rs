@@ -241,8 +241,11 @@ fn added_up(mut changes: Vec<(f64, i64)>) -> Steps {
 mod tests {
     use super::*;
 
-    /// The history of a partition with `min.insync.replicas=2`, from the times, leaders, replicas and ISRs of its states.
-    fn history(states: &[(f64, Option<i32>, &[i32], &[i32])]) -> PartitionHistory {
+    /// A time, and the leader, replicas and ISR from then on.
+    type State<'s> = (f64, Option<i32>, &'s [i32], &'s [i32]);
+
+    /// The history of a partition with `min.insync.replicas=2`.
+    fn history(states: &[State]) -> PartitionHistory {
         let mut reading = Reading::default();
         for &(time_s, leader, replicas, isr) in states {
             let committed = Committed { leader, replicas: replicas.into(), isr: isr.into(), ..Committed::default() };

@@ -13,7 +13,7 @@ use super::PALETTE;
 use super::encode::{DrawError, encode_png};
 use super::layout::{
     CAPTION_TOP, FAMILY, FAULT_ROW, Key, LABEL_SIZE, LINE, Layout, MARGIN, Plot, ROW_HEIGHT, SIGN_WIDTH, SMALL_SIZE,
-    Sign, TITLE_SIZE, WIDTH, width_of,
+    Sign, TITLE_SIZE, WIDTH, fitted_row_name, width_of,
 };
 use super::panel::{Draw, Heat, Layer, Panel};
 use super::parts::VERMILLION;
@@ -214,7 +214,7 @@ impl<B: DrawingBackend<ErrorType: 'static>> Picture<'_, B> {
         let (Plot { left, right, top, bottom }, axis) = (self.plot, &self.panel.y);
         let style = || font(LABEL_SIZE, HPos::Right, VPos::Center);
         for (name, row) in self.panel.rows.iter().zip(0..) {
-            self.text(name, (left - 6, top + row * ROW_HEIGHT + ROW_HEIGHT / 2), style())?;
+            self.text(&fitted_row_name(name), (left - 6, top + row * ROW_HEIGHT + ROW_HEIGHT / 2), style())?;
         }
         if self.panel.rows.is_empty() {
             for value in ticks(axis, 5) {

@@ -175,8 +175,35 @@ fn legend_lines(keys: Vec<Key>) -> Vec<Vec<(i32, Key)>> {
     lines
 }
 
+/// The name of a row, without its middle if it does not fit beside the plot. Names of partitions differ at their ends.
+pub(super) fn fitted_row_name(name: &str) -> String {
+    let letters = Vec::from_iter(name.chars());
+    let mut fitted = name.to_owned();
+    let mut kept_at_each_end = letters.len() / 2;
+    while width_of(&fitted, LABEL_SIZE) + MARGIN > MOST_LEFT {
+        kept_at_each_end -= 1;
+        let start = String::from_iter(&letters[..kept_at_each_end]);
+        let end = String::from_iter(&letters[letters.len() - kept_at_each_end..]);
+        fitted = format!("{start}…{end}");
+    }
+    fitted
+}
+
 /// The width of a text. A viewer of the SVG may use a wider font than the built-in one, so this leaves a tenth to spare.
 pub(super) fn width_of(words: &str, size: i32) -> i32 {
     let measured = (FAMILY, size).into_font().box_size(words);
     measured.map_or(words.len() as i32 * size / 2, |(width, _)| width as i32) * 11 / 10
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_row_name_keeps_both_ends() {
+        assert_eq!(fitted_row_name("orders/11"), "orders/11");
+        let fitted = fitted_row_name(&format!("shop.{}/11", "orders.".repeat(30)));
+        assert!(fitted.starts_with("shop.orders") && fitted.contains('…') && fitted.ends_with("orders./11"), "{fitted}");
+        assert!(width_of(&fitted, LABEL_SIZE) < MOST_LEFT);
+    }
 }

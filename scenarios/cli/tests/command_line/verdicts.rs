@@ -137,7 +137,7 @@ fn a_consumer_without_a_group_is_accounted_for() {
     let (text, folder) = run("reader", &scenario, 0);
     assert!(text.contains("note: consumer 0 never polled 50 records: it began after them"), "{text}");
     let verdict: Value = serde_json::from_slice(&fs::read(folder.join("verdict.json")).unwrap()).unwrap();
-    assert_eq!(verdict["readers"][0]["once"], 151, "the rest and a probe");
+    assert_eq!(verdict["readers"][0]["once"], 150, "the rest of the workload's records, without the prober's");
     assert!(
         run("reader", &format!("{scenario}[expect]\nalso_never=['reader-skipped']"), 100)
             .0

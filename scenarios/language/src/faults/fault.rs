@@ -28,6 +28,7 @@ pub struct Fault {
 
 /// A `[[fault]]` of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[expect(clippy::large_enum_variant, reason = "nearly every value is the large variant, so a box would save nothing")]
 pub enum ScenarioFault {
     /// A fault as it is written.
     Once(Fault),

@@ -211,7 +211,7 @@ impl Run<'_> {
             nodes: vec![self.objects(one.fault)],
             spared: one.spared.iter().map(|node| self.names.of_node(*node)).collect(),
             text: self.describe(one.fault) + &self.origin(one.fault),
-            name: self.plan.faults[one.fault].name.clone(),
+            name: self.whole_plan().faults[one.fault].name.clone(),
             ..FaultRecord::default()
         });
         records.collect()
