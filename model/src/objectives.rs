@@ -172,8 +172,7 @@ struct Partition {
     end: i64,
     /// The records that were sent with `acks=0`, and that the high watermark has not passed yet.
     without_offset: i64,
-    /// The furthest position of each reader.
-    positions: SortedMap<Reader, i64>,
+    positions: SortedMap<Reader, Progress>,
     /// By the number of the reader.
     readers: SortedMap<usize, Reading>,
     sent: SendTimes,
@@ -181,6 +180,15 @@ struct Partition {
     due: SendTimes,
     /// Empty unless an objective limits the delivery latency.
     polled: Packed<FirstPoll, 4>,
+}
+
+/// How far a reader has come in a partition.
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    /// Its furthest position.
+    polled: i64,
+    /// The offset from which records count as its lag. It is never less than `polled`.
+    lags_from: i64,
 }
 
 /// A send without an outcome.
@@ -468,8 +476,8 @@ impl Objectives {
         for offset in end - numbered..end {
             partition.raise_lag(offset, &mut self.new_lags);
         }
-        for (reader, position) in &partition.positions {
-            let new_records = (end - partition.end.max(*position)).max(0) as u64;
+        for (reader, progress) in &partition.positions {
+            let new_records = (end - partition.end.max(progress.lags_from)).max(0) as u64;
             for topic in [None, Some(id.topic)] {
                 let behind = self.behind.entry((reader.clone(), topic)).or_default();
                 *behind += new_records;
@@ -486,17 +494,23 @@ impl Objectives {
             return false;
         }
         let reader = self.reader(node);
+        let has_formed = matches!(&reader, Reader::Group(group) if self.formed.contains_key(group));
+        let is_undisturbed_group = has_formed && self.applications.first_fault.is_none();
         let partition = self.partitions.get_or_default(id);
         let before = partition.positions.get(&reader).copied();
-        if before >= Some(to) {
-            return false;
-        }
+        let lags_from = match before {
+            Some(before) if before.polled >= to => return false,
+            Some(before) => before.lags_from.max(to),
+            // A running group would not have the backlog that builds up during its first join.
+            None if is_undisturbed_group => partition.end.max(to),
+            None => to,
+        };
         let left = |position: i64| (partition.end - position).max(0) as u64;
         for topic in [None, Some(id.topic)] {
             let behind = self.behind.entry((reader.clone(), topic)).or_default();
-            *behind = *behind + left(to) - before.map_or(0, left);
+            *behind = *behind + left(lags_from) - before.map_or(0, |before| left(before.lags_from));
         }
-        partition.positions.insert(reader, to);
+        partition.positions.insert(reader, Progress { polled: to, lags_from });
         true
     }
 

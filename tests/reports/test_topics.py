@@ -184,7 +184,9 @@ def test_one_control_chooses_a_topic_and_the_link_keeps_it(page, generated):
     assert visible(page, ".key-figures dd")[0] == "audit"
     assert Select(page.find_element(By.ID, "lanes-partition")).first_selected_option.text.startswith("audit/")
     wait(lambda: abs(page.execute_script("return document.getElementById('latency').getBoundingClientRect().top")) < 120)
-    page.find_element(By.CSS_SELECTOR, "[data-choose='group stats']").click()
+    group = page.find_element(By.CSS_SELECTOR, "[data-choose='group stats']")
+    page.execute_script("arguments[0].scrollIntoView({block: 'center'})", group)
+    group.click()
     assert visible(page, ".key-figures dd")[0] == "stats" and not visible(page, "#availability p")
     assert page.get_log("browser") == []
 
@@ -217,7 +219,8 @@ def test_a_double_click_leaves_the_cursor(page):
 
 def test_a_tap_shows_a_tooltip(page):
     canvas = chart(page, "chart-availability")
-    x, y = page.execute_script("const box = arguments[0].getBoundingClientRect(); return [box.x + box.width / 2, box.y + 100]", canvas)
+    left, top = page.execute_script("const box = arguments[0].getBoundingClientRect(); return [box.x, box.y]", canvas)
+    x, y = left + position(page, canvas, 6), top + 100
     page.execute_cdp_cmd("Input.dispatchTouchEvent", {"type": "touchStart", "touchPoints": [{"x": x, "y": y}]})
     page.execute_cdp_cmd("Input.dispatchTouchEvent", {"type": "touchEnd", "touchPoints": []})
     wait(lambda: any("fault: zone b is cut off" in text for text in visible(page, ".tip")))

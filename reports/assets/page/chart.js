@@ -23,7 +23,8 @@ const Tip = {
   },
   hide() { if (this.element) this.element.hidden = true; },
 };
-addEventListener("scroll", () => Tip.hide(), { passive: true });
+// The event "scroll" would also come after a tap, because the cursor's table above the chart changes its height.
+for (const gesture of ["wheel", "touchmove"]) addEventListener(gesture, () => Tip.hide(), { passive: true });
 
 // Positions of labels on an axis: the same rule as charts/ticks.rs, and steps within a decade where few decades show.
 function ticksOf(from, to, log, wanted, isWhole) {

@@ -44,7 +44,9 @@ class SpaceTime extends Zoomable {
   draw(g) {
     this.rowNames(g, [...this.place.keys()].map((node) => [this.data.nodes[node], this.lane(node)]));
     const { partition } = this.window;
-    this.timeAxis(g, this.top, this.bottom, partition ? `simulated time (s) · epochs of ${partition}` : "simulated time (s)");
+    const titles = partition ? [`simulated time (s) · epochs of ${partition}`, `time (s) · ${partition}`] : [];
+    const fitting = titles.find((title) => g.measureText(title).width < this.width - 2);
+    this.timeAxis(g, this.top, this.bottom, fitting ?? "simulated time (s)");
     this.canvas.dataset.partition = partition ?? "";
     g.save(); this.clip(g, this.top, this.bottom);
     this.lanes(g);

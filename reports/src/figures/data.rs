@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::figures::activity::Activity;
-use crate::figures::cluster::ClusterRecord;
+use crate::figures::cluster_records::ClusterRecord;
 use crate::figures::operations::OperationFile;
 use crate::figures::replica_rows::ReplicaRows;
 use crate::figures::replicas::Replicas;

@@ -6,6 +6,7 @@ pub(crate) mod activity;
 pub(crate) mod bins;
 pub mod causal;
 pub mod cluster;
+mod cluster_records;
 pub mod data;
 pub(crate) mod excerpts;
 pub(crate) mod focus;

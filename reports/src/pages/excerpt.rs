@@ -39,13 +39,19 @@ pub enum ExcerptError {
         /// The names of the run's topics, or else of its groups.
         known: Vec<String>,
     },
-    /// The range has no time of the run.
-    #[error("nothing lies between {from_s} s and {to_s} s; the run lasts {end_s:.1} s")]
-    EmptyRange {
+    /// The range ends before it begins.
+    #[error("the range is empty: its end, {to_s} s, is not after its beginning, {from_s} s")]
+    ReversedRange {
         /// The beginning of the range.
         from_s: f64,
         /// Its end.
         to_s: f64,
+    },
+    /// The range has no time of the run.
+    #[error("the range begins at {from_s} s, but the run's charts end at {end_s:.1} s")]
+    AfterTheEnd {
+        /// The beginning of the range.
+        from_s: f64,
         /// The end of the run.
         end_s: f64,
     },
@@ -97,8 +103,11 @@ impl Excerpt {
             return Ok(None);
         }
         let (from_s, to_s) = (self.from_s.unwrap_or(0.0), self.to_s.unwrap_or(end_s));
-        if from_s >= to_s.min(end_s) {
-            return Err(ExcerptError::EmptyRange { from_s, to_s, end_s });
+        if from_s >= end_s {
+            return Err(ExcerptError::AfterTheEnd { from_s, end_s });
+        }
+        if from_s >= to_s {
+            return Err(ExcerptError::ReversedRange { from_s, to_s });
         }
         Ok(Some(TimeRange { from_s, to_s: to_s.min(end_s) }))
     }

@@ -143,7 +143,8 @@ impl<'r> FinishedRun<'r> {
                 Measure::Delivery(_) | Measure::Lag | Measure::Rebalance | Measure::Stall => Class::ReadWait,
             };
         }
-        if LOSSES.contains(&violation.property) && self.loss(violation).is_some() {
+        let may_be_loss = LOSSES.contains(&violation.property) || violation.property == Property::AtMost;
+        if may_be_loss && self.loss(violation).is_some() {
             return Class::Loss;
         }
         class_of_property(violation.property)

@@ -390,18 +390,18 @@ impl Faults {
 
     fn is_any_restarting(&self, kernel: &SimKernel) -> bool {
         let facts = kernel.observer().outside.real.as_ref().map(|real| real.facts().borrow());
+        let is_kept_down = |node: &NodeId| self.stops.get(node).is_some_and(|stops| *stops > 0);
         let serves = |node: &NodeId| match (&facts, kernel.machine(*node)) {
-            (Some(facts), _) => facts.serving.contains(node),
+            (Some(facts), _) => facts.serving.contains(node) && !is_kept_down(node),
             _ if self.start_time == Span::ZERO && !self.predicts_kafka => true,
+            // A broker that has only begun its controlled shutdown still sees itself as active.
+            _ if is_kept_down(node) => false,
             (None, Some(Node::Broker(broker))) => {
                 self.dedicated.contains(node) || broker.image().is_some_and(|image| image.is_active(node.0 as i32))
             }
             (None, _) => false,
         };
-        let returns = |node: &NodeId| {
-            self.stops.get(node).is_some_and(|stops| *stops > 0)
-                || !matches!(kernel.mode(*node), Mode::Down | Mode::Off)
-        };
+        let returns = |node: &NodeId| is_kept_down(node) || !matches!(kernel.mode(*node), Mode::Down | Mode::Off);
         let is_due = |node: &&NodeId| !self.buried.contains(node) && returns(node);
         self.brokers.iter().filter(is_due).any(|node| !serves(node))
     }

@@ -4,8 +4,8 @@ use serde::Serialize;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_sim::trace::TraceKind;
 
-use super::records::{ClusterChange, ClusterRecord, ProcessState};
 use super::{Millis, millis};
+use crate::figures::cluster_records::{ClusterChange, ClusterRecord, ProcessState};
 use crate::figures::data::Data;
 use crate::figures::excerpts::Excerpts;
 use crate::words::{list, spell_brokers};

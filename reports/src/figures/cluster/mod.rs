@@ -5,14 +5,13 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | `cluster.jsonl` | `records.rs` |
+//! | `cluster.jsonl` | `../cluster_records.rs` |
 //! | when a node was down, paused, cut off or the controller | `lanes.rs` |
 //! | roles and offsets of replicas | `partitions.rs` |
 //! | the state at one time, as text and JSON | `state.rs`; `assets/page/cluster.js` does the same in the page |
 
 mod lanes;
 mod partitions;
-mod records;
 mod state;
 
 use serde::Serialize;
@@ -23,8 +22,8 @@ use crate::figures::excerpts::Excerpts;
 
 pub(crate) use crate::figures::cluster::lanes::Lane;
 pub(crate) use crate::figures::cluster::partitions::{Detail, Partition};
-pub use crate::figures::cluster::records::{ClusterChange, ClusterRecord, Committed, ProcessState};
 pub use crate::figures::cluster::state::ClusterState;
+pub use crate::figures::cluster_records::{ClusterChange, ClusterRecord, Committed, ProcessState};
 
 pub(crate) type Millis = i64;
 

@@ -5,9 +5,9 @@
 use serde::Serialize;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
-use super::records::{ClusterChange, ClusterRecord, Committed};
 use super::{Millis, millis};
 use crate::ReportError;
+use crate::figures::cluster_records::{ClusterChange, ClusterRecord, Committed};
 use crate::figures::data::Data;
 use crate::figures::operations::{by_partition, is_internal};
 use crate::figures::replica_rows::{ReplicaName, ReplicaRows, ReplicaState, Row};

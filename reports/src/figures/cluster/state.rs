@@ -4,8 +4,8 @@ use serde::Serialize;
 
 use super::lanes::{Kind, Lane, Span};
 use super::partitions::{Detail, Partition, Sample};
-use super::records::Committed;
 use super::{Cluster, Millis, millis};
+use crate::figures::cluster_records::Committed;
 use crate::figures::data::Data;
 use crate::figures::operations::is_internal;
 use crate::figures::reading::read_trace;

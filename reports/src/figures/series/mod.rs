@@ -5,6 +5,7 @@
 
 mod availability;
 mod blame;
+mod elections;
 mod groups;
 mod health;
 mod lag;
@@ -19,6 +20,7 @@ mod tables;
 pub use crate::figures::activity::{Activity, Down, LinkSeries, SyncBin};
 pub use crate::figures::totals::{SendCounts, UNAVAILABLE_AFTER_S};
 pub use availability::{Availability, Share, Window};
+pub(crate) use elections::elections;
 pub use groups::{CommitLag, GroupSeries, Owned, Rebalance};
 pub(crate) use health::{Condition, Health, PartitionHistory, Steps, counts_over_time, leaders_over_time};
 pub(crate) use lag::ReaderLag;

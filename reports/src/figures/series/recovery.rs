@@ -5,6 +5,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 
 use super::availability::Availability;
 use super::blame::{Election, Suspects};
+use super::elections::elections;
 use crate::Scope;
 use crate::figures::data::Data;
 use crate::figures::operations::{is_internal, topic_of};
@@ -104,10 +105,11 @@ fn suspects(data: &Data) -> Suspects<'_> {
 fn rows(data: &Data) -> Vec<RecoveryRow> {
     let brokers = SortedMap::from_iter(data.brokers().map(|node| (node.id, node.name.as_str())));
     let (suspects, ends) = (suspects(data), Ends::of(data));
+    let elections = elections(data);
     let mut leaders = SortedMap::<&str, u32>::new();
     let mut counted = SortedSet::<(usize, &str)>::new();
     let mut rows = Vec::new();
-    for start in &data.replicas.leader_starts {
+    for start in &elections {
         let before = leaders.insert(&start.partition, start.broker);
         let election = Election {
             time_s: start.time_s,

@@ -225,7 +225,7 @@ fn isr(_: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> {
 }
 
 fn elections(_: &Series, data: &Data, sheet: &mut Sheet) -> csv::Result<()> {
-    for start in &data.replicas.leader_starts {
+    for start in super::elections(data) {
         sheet.row(&[
             Decimal(start.time_s),
             Text(&start.partition),

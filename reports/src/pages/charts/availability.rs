@@ -20,7 +20,7 @@ pub(super) fn panels(view: View<'_>, topics: &Worst<Sums>) -> Vec<Panel> {
 /// The share of available sends in each bin, as a line for the whole and one for each topic.
 fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) -> Panel {
     let name =
-        |whose: &str, share: &Share| format!("{whose}: {}", share.availability().map(percent).unwrap_or_default());
+        |whose: &str, share: &Share| format!("{whose} ({})", share.availability().map(percent).unwrap_or_default());
     let mut layers = Vec::new();
     for (nth, topic) in topics.shown.iter().enumerate() {
         let [_, topic_name] = topic.scope.columns();
@@ -34,7 +34,9 @@ fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) 
         points: percentages(&sums.sends, data),
     });
     let title = format!("Availability: sends acknowledged within {} s", data.available_within_s());
-    over_time("availability", &title, data, axis_of_percentages(&layers), layers).noting(topics.note("topics"))
+    over_time("availability", &title, data, axis_of_percentages(&layers), layers)
+        .with_figures_in_legend()
+        .noting(topics.note("topics"))
 }
 
 fn percentages(share: &Share, data: &Data) -> Vec<(f64, f64)> {

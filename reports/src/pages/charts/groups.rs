@@ -40,11 +40,8 @@ fn lag(View { data, series, sums }: View<'_>) -> Panel {
     }
     let bin_s = (data.bins.width_s * 1e3).round() / 1e3;
     let title = format!("Consumer lag: the highest in each {bin_s} s");
-    counts("lag", &title, "records", data, layers).noting(worst.note(if sums.scope.is_group() {
-        "lines"
-    } else {
-        "readers"
-    }))
+    let note = worst.note(if sums.scope.is_group() { "lines" } else { "readers" });
+    counts("lag", &title, "records", data, layers).with_figures_in_legend().noting(note)
 }
 
 /// The records that each group has not committed yet, at the end of each bin.

@@ -203,7 +203,10 @@ mod tests {
     fn a_long_row_name_keeps_both_ends() {
         assert_eq!(fitted_row_name("orders/11"), "orders/11");
         let fitted = fitted_row_name(&format!("shop.{}/11", "orders.".repeat(30)));
-        assert!(fitted.starts_with("shop.orders") && fitted.contains('…') && fitted.ends_with("orders./11"), "{fitted}");
+        assert!(
+            fitted.starts_with("shop.orders") && fitted.contains('…') && fitted.ends_with("orders./11"),
+            "{fitted}"
+        );
         assert!(width_of(&fitted, LABEL_SIZE) < MOST_LEFT);
     }
 }

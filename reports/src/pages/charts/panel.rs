@@ -29,6 +29,9 @@ pub struct Panel {
     pub heat: Option<Heat>,
     /// The meaning of the cells' colours: a colour and a word for each.
     pub legend: Vec<(u8, String)>,
+    /// Whether the names of its layers have figures of the whole run, which a cut to a range of time leaves as they are.
+    #[serde(skip)]
+    pub has_figures_in_legend: bool,
 }
 
 impl Panel {
@@ -47,7 +50,14 @@ impl Panel {
             cells: Vec::new(),
             layers,
             legend: Vec::new(),
+            has_figures_in_legend: false,
         }
+    }
+
+    /// The same chart, marked as having figures of the whole run in the names of its layers.
+    #[must_use]
+    pub fn with_figures_in_legend(self) -> Panel {
+        Panel { has_figures_in_legend: true, ..self }
     }
 
     /// The same chart with a note on what it leaves out.

@@ -25,7 +25,6 @@ impl TimeRange {
 
     /// The scene without the faults and marks outside this range.
     pub(crate) fn cut_scene(self, mut scene: Scene) -> Scene {
-        scene.subject += " · the figures in the legend are of the whole run";
         scene.bands.retain(|band| self.overlaps(band.from, band.to) || self.contains(band.from));
         scene.elections.retain(|tick| self.contains(tick.at));
         scene.final_checks.take_if(|at| !self.contains(*at));
@@ -35,6 +34,10 @@ impl TimeRange {
 
     /// A chart over time with only this range, and a vertical axis that fits what is left.
     pub(crate) fn cut_panel(self, mut panel: Panel) -> Panel {
+        if panel.has_figures_in_legend {
+            let notes = [panel.note.as_str(), "the figures in the legend are of the whole run"];
+            panel.note = Vec::from_iter(notes.into_iter().filter(|note| !note.is_empty())).join(" · ");
+        }
         let highest_before = top_of(&panel.layers);
         (panel.x.from, panel.x.to) = (self.from_s, self.to_s);
         panel.cells.retain(|cell| self.overlaps(cell.from, cell.to));

@@ -82,7 +82,7 @@ fn unhealthy_partitions(data: &Data, partitions: &[PartitionHistory]) -> Panel {
         step_line(format!("{} (at most {peak})", condition.name()), colour_of(condition), &steps, data)
     };
     let title = format!("Under-replicated and offline partitions, of {}", crate::thousands(partitions.len() as u64));
-    counts("replication", &title, "partitions", data, Condition::UNHEALTHY.map(line).into())
+    counts("replication", &title, "partitions", data, Condition::UNHEALTHY.map(line).into()).with_figures_in_legend()
 }
 
 /// The lowest and the highest value of a count.
@@ -113,6 +113,7 @@ fn leaders_of_brokers(data: &Data, scope: &Scope, partitions: &[PartitionHistory
     };
     let layers = worst.shown.iter().enumerate().map(line).collect();
     counts("broker-leaders", "Partitions that each broker leads", "partitions", data, layers)
+        .with_figures_in_legend()
         .noting(worst.note("brokers"))
 }
 

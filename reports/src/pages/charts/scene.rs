@@ -7,6 +7,7 @@ use super::parts::GREY;
 use crate::Scope;
 use crate::figures::data::Data;
 use crate::figures::operations::is_internal;
+use crate::figures::series;
 
 /// The colours of the kinds of faults, in the order of their names. Neighbours differ most, and heat maps are blue.
 const FAULT_COLOURS: [u8; 6] = [3, 4, 2, 6, 1, 8];
@@ -58,7 +59,7 @@ impl Scene {
         let faults = data.faults.iter().filter(|fault| fault.happened());
         let faults = faults.map(|one| (&one.kind[..], one.title(), one.began_s, one.ended_s.unwrap_or(one.began_s)));
         let mut elections = Vec::new();
-        for start in data.replicas.leader_starts.iter().filter(|start| start.time_s >= 0.0) {
+        for start in series::elections(data).iter().filter(|start| start.time_s >= 0.0) {
             if scope.has_partition(&start.partition) && !is_internal(&start.partition) {
                 let text = format!("b{} leads {} in epoch {}", start.broker, start.partition, start.epoch);
                 elections.push(Tick { at: start.time_s, text });

@@ -6,6 +6,7 @@
 
 use super::metrics::{Metric, Unit};
 use super::{Comparison, Group, Mean};
+use crate::Scope;
 use crate::words::{count, list};
 
 /// The greatest probability with which chance may explain a paired difference that counts.
@@ -16,6 +17,8 @@ const LEAST_SHARE: f64 = 0.02;
 const LEAST_SHARE_OF_ONE_RUN: f64 = 0.1;
 /// The number of topics and consumer groups that get a sentence.
 const MOST_PARTS: usize = 6;
+/// What is said of the changes that are not beyond chance, although all seeds agree.
+const IN_EACH_SEED: &str = "which goes the same way at each seed but is too small or too uneven to count";
 
 impl Comparison {
     /// What the comparison shows, and then what it shows of each topic and consumer group in which something differs.
@@ -50,7 +53,9 @@ impl Comparison {
         let Some((first, others)) = self.groups.split_first() else { return Vec::new() };
         let sentence =
             |group: &Group| format!("{} against {}: {}.", self.name_of(group), first.label, self.result(first, group));
-        others.iter().map(sentence).collect()
+        let both_lack_the_part =
+            |group: &Group| self.scope != Scope::Cluster && first.runs.is_empty() && group.runs.is_empty();
+        others.iter().filter(|group| !both_lack_the_part(group)).map(sentence).collect()
     }
 
     /// How `group` differs from `first`, in words.
@@ -76,10 +81,8 @@ impl Comparison {
             (false, _) if !has_seeds => format!("{certain}; with one seed that may be chance"),
             (true, true) => "nothing differs beyond chance".to_owned(),
             (false, true) => format!("{certain}, and nothing else differs beyond chance"),
-            (true, false) => format!("at each seed {in_each_seed}, which is too small or too uneven to count"),
-            (false, false) => {
-                format!("{certain}; at each seed also {in_each_seed}, which is too small or too uneven to count")
-            }
+            (true, false) => format!("{in_each_seed}, {IN_EACH_SEED}"),
+            (false, false) => format!("{certain}; also {in_each_seed}, {IN_EACH_SEED}"),
         }
     }
 
@@ -145,7 +148,7 @@ fn unanimous_change(metric: &Metric, first: &Group, group: &Group) -> Option<Str
     let paired = metric.paired(first, group)?;
     let is_visible = metric.rounded(paired.change().abs()) > 0.0
         && metric.rounded(paired.mean_before()) != metric.rounded(paired.mean_after());
-    (paired.is_unanimous() && is_visible).then(|| metric.change(paired.change()))
+    (paired.is_unanimous() && is_visible).then(|| format!("{} on average", metric.change(paired.change())))
 }
 
 /// A clause if the figure counts harmed records, and only one of two groups has any. A loss in a few seeds says more than the

@@ -65,7 +65,7 @@ pub(super) static METRICS: [Metric; 17] = [
     Metric {
         id: "unavailable",
         column: "unavailable_s",
-        name: "outages of a partition, mean",
+        name: "mean time in outages",
         title: "Time in outages, mean over partitions",
         unit: Unit::Seconds,
         of: |run| run.if_sent(run.unavailable_s),

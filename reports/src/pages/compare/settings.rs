@@ -23,6 +23,10 @@ impl Settings {
         for (key, value) in plan.iter().filter(|(key, _)| !NO_SETTINGS.contains(&key.as_str())) {
             settings.add(key.clone(), value);
         }
+        // This key changes nothing that happens, but it defines the availability.
+        if let Some(within) = plan.get("expect").and_then(|expect| expect.get("available_within")) {
+            settings.add("expect.available_within".to_owned(), within);
+        }
         settings
     }
 

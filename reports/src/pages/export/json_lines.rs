@@ -64,7 +64,7 @@ fn figures(reading: &Reading) -> Vec<Value> {
                "leader_epoch": row.epoch, "to_leader_s": row.leader_s, "to_first_acknowledgement_s": row.acknowledged_s,
                "to_full_isr_s": row.full_isr_s})
     }));
-    all.extend(data.replicas.leader_starts.iter().map(|start| {
+    all.extend(crate::figures::series::elections(data).iter().map(|start| {
         json!({"type": "election", "time_s": start.time_s, "partition": start.partition, "leader": start.broker,
                "leader_epoch": start.epoch})
     }));

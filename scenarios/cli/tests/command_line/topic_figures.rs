@@ -106,8 +106,10 @@ fn the_charts_of_one_topic_and_time_are_saved() {
 
     let unknown = tribunal(&folder, &["report", "s/0x0", "--topic", "payments"]);
     assert!(err(&unknown).contains("the run has no topic payments; it has orders and audit"), "{}", err(&unknown));
+    let reversed = tribunal(&folder, &["report", "s/0x0", "--from", "9s", "--to", "3s"]);
+    assert!(err(&reversed).contains("its end, 3 s, is not after its beginning"), "{}", err(&reversed));
     let too_late = tribunal(&folder, &["report", "s/0x0", "--from", "1h"]);
-    assert!(err(&too_late).contains("nothing lies between 3600 s"), "{}", err(&too_late));
+    assert!(err(&too_late).contains("the range begins at 3600 s"), "{}", err(&too_late));
 }
 
 #[test]
@@ -122,4 +124,70 @@ fn a_comparison_names_the_topic_that_differs() {
     let of_audit = said.lines().find(|line| line.starts_with("topic audit: slow against s: ")).expect(&said);
     assert!(of_audit.contains("send p50 is") && of_audit.contains("send max is"), "{said}");
     assert!(read(&folder, "target/tribunal/compare/compare_parts.csv").contains(",group,billing\n"));
+}
+
+#[test]
+fn a_comparison_names_another_limit_of_availability_and_no_topic_that_both_sides_lack() {
+    let folder = scratch("topic-comparison-sides");
+    let named = |name: &str| SCENARIO.replace("name = \"s\"", &format!("name = \"{name}\""));
+    fs::write(folder.join("s.toml"), own_broker(SCENARIO)).unwrap();
+    fs::write(folder.join("patient.toml"), own_broker(named("patient") + "expect = { available_within = \"10s\" }"))
+        .unwrap();
+    fs::write(folder.join("other.toml"), own_broker(named("other").replace("audit", "ledger"))).unwrap();
+    let said = out(&tribunal(&folder, &["compare", "s.toml", "patient.toml", "other.toml", "--seeds", "0..2"]));
+    assert!(said.contains("expect.available_within: not set → 10s"), "{said}");
+    assert!(!said.contains("topic ledger: patient against s"), "{said}");
+}
+
+/// Runs seed 0 of a scenario with Kafka's defaults and one partition on brokers 1, 2 and 3.
+fn run_one_partition(test: &str, lines: &str) -> (PathBuf, String) {
+    let folder = scratch(test);
+    let cluster = "name = 's'\nduration = '30s'\ntopic = [{ name = 't' }]\n\
+        cluster = { dedicated_controllers = 1, assignment = { t = [[1, 2, 3]] } }\n";
+    fs::write(folder.join("s.toml"), format!("{cluster}{lines}")).unwrap();
+    let said = out(&tribunal(&folder, &["run", "s.toml", "--seed", "0", "--out", "."]));
+    (folder.join("s/0x0"), said)
+}
+
+const PRODUCER: &str = "{ kind = 'producer', topic = 't', rate = '20/s', acks = 1 }";
+
+#[test]
+fn an_election_counts_although_its_leader_never_hears_of_it() {
+    let faults = "fault = [{ at = '2s', crash = { broker = 'broker 1' }, restart_after = '25s' },
+        { at = '6s', partition = { isolate = 'broker 2' }, heal_after = '20s' }]";
+    let (run, _) = run_one_partition("unheard-election", &format!("workload = [{PRODUCER}]\n{faults}"));
+    let recovery = read(&run, "csv/recovery.csv");
+    assert!(recovery.contains("\n2,crash,t/0,1,2,1,") && recovery.contains("\n6,partition,t/0,2,3,2,"), "{recovery}");
+}
+
+#[test]
+fn a_bound_on_lost_records_has_the_steps_of_the_loss() {
+    let rest = "fault = [{ at = '2s', partition = { isolate = 'broker 1' }, heal_after = '15s' }]
+        expect = { excuse = ['unreplicated-write'], at_most = [{ records = 'lost', topic = 't', count = 10 }] }";
+    let (_, said) = run_one_partition("bound-on-losses", &format!("workload = [{PRODUCER}]\n{rest}"));
+    for text in ["and the scenario allows 10", "becomes leader of t/0", "broker 1 truncates its log"] {
+        assert!(said.contains(text), "{text}: {said}");
+    }
+}
+
+#[test]
+fn the_backlog_of_a_first_join_is_lag_only_after_a_fault() {
+    let healthy = format!(
+        "workload = [{PRODUCER}, {{ kind = 'group', group = 'g', topics = ['t'] }}]\nexpect = {{ consumer_lag = 20 }}\n"
+    );
+    let (_, said) = run_one_partition("first-join", &healthy);
+    assert!(said.starts_with("PASS"), "{said}");
+    let fault = "fault = [{ at = '1s', pause = { broker = 'member 0 of g' }, for = '5s' }]";
+    let (_, said) = run_one_partition("first-join-after-fault", &(healthy + fault));
+    assert!(said.contains("violated: lag-objective"), "{said}");
+}
+
+#[test]
+fn a_quick_rolling_restart_stops_one_broker_at_a_time() {
+    let fault = "fault = [{ at = '1s', rolling_restart = { every = '1s', down = '500ms' } }]";
+    let (run, _) = run_one_partition("quick-roll", &format!("workload = [{PRODUCER}]\n{fault}"));
+    let record: Value = serde_json::from_str(&read(&run, "faults.jsonl")).unwrap();
+    let turns = record["turns"].as_array().unwrap();
+    assert!(turns.len() > 1, "{record}");
+    assert!(turns.windows(2).all(|pair| pair[0]["ended_s"].as_f64() <= pair[1]["began_s"].as_f64()), "{record}");
 }

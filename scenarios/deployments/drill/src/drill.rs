@@ -4,7 +4,6 @@ use clap::ValueEnum;
 use tribunal_language::{Diagnostics, Scenario, Seeds, Source};
 
 use crate::base::Base;
-use crate::budget;
 use crate::changes::Changes;
 use crate::failures::{self, Failure, Kind};
 use crate::not_run::NotRun;
@@ -106,11 +105,6 @@ impl Drill {
             return Err(schedules().find_map(Result::err).unwrap_or(NotRun::NoTarget));
         }
         Ok(durations)
-    }
-
-    /// The least number of runs that the error budget adds for each seed. It is 0 only if the scenario has no budget.
-    pub fn budget_runs(&self) -> usize {
-        budget::least_runs(self)
     }
 
     /// The number of brokers and dedicated controllers.

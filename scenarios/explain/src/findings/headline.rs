@@ -22,6 +22,9 @@ impl FinishedRun<'_> {
     /// The first line of the finding for some violations, of which `lead` is the one that its steps explain. `None` where the
     /// check's own sentence says it best.
     pub(super) fn headline(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
+        if violations.iter().all(|scope| scope.property() == Property::AtMost) {
+            return None;
+        }
         if lead.class == Class::Loss {
             return Some(self.loss_headline(violations));
         }

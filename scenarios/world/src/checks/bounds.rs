@@ -1,12 +1,14 @@
 //! Feeds the bounds of `at_most` with events, requests, errors and key figures.
 
-use tribunal_common::ObsKind;
-use tribunal_contract::Time;
+use tribunal_common::{ObsKind, TopicIdPartition};
+use tribunal_contract::{SortedMap, Time};
 use tribunal_language::{AtMost, CountedError, CountedRecords, Expect};
-use tribunal_model::Violation;
 use tribunal_model::at_most::Bound;
+use tribunal_model::{Focus, LostRecords, Names, Violation};
 use tribunal_protocol::ApiKey;
 use tribunal_reports::{KeyFigures, Scope, words};
+
+type Losses = SortedMap<TopicIdPartition, LostRecords>;
 
 /// The bounds of `at_most`, each with its count so far.
 #[derive(Default)]
@@ -59,9 +61,20 @@ impl Counts {
         }))
     }
 
-    /// The violations for what happened more often than the scenario allows.
-    pub(crate) fn exceeded(&self, at: Time) -> impl Iterator<Item = Violation> {
-        self.bounds.iter().filter_map(move |(bound, count)| count.finish(at, |count| describe(bound, count)))
+    /// The violations for what happened more often than the scenario allows. A bound on lost records gets the partition with the
+    /// greatest of the run's `losses`, which its finding then explains.
+    pub(crate) fn exceeded(&self, at: Time, losses: &Losses, names: &Names) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        for (bound, count) in &self.bounds {
+            let Some(mut violation) = count.finish(at, |count| describe(bound, count)) else { continue };
+            if bound.records == Some(CountedRecords::Lost) {
+                let focus = bound.topic.as_deref().map(Focus::on_topic).unwrap_or_default();
+                let own = losses.iter().filter(|(id, _)| focus.has_partition(Some(**id), names));
+                violation.partition = own.max_by_key(|(_, lost)| lost.count).map(|(id, _)| *id);
+            }
+            violations.push(violation);
+        }
+        violations
     }
 }
 

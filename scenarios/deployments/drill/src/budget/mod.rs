@@ -18,4 +18,4 @@ mod month;
 mod rates;
 mod targets;
 
-pub(crate) use self::month::{least_runs, of_month};
+pub(crate) use self::month::of_month;

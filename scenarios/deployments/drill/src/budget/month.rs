@@ -61,11 +61,13 @@ pub(crate) fn of_month(runner: &Runner<'_>) -> Result<Option<ErrorBudget>, RunEr
     }))
 }
 
-/// The number of runs that a drill's budget needs with each seed. A long failure needs more.
-pub(crate) fn least_runs(drill: &Drill) -> usize {
-    let Some(budget) = &drill.base.budget else { return 0 };
-    let targets = expected(drill, budget).into_iter().filter_map(|failure| failure.targets.ok());
-    QUIET_RUNS.len() + targets.map(|targets| targets.of_seed(0).count()).sum::<usize>()
+impl Drill {
+    /// The least number of runs that the error budget adds for each seed; a long failure needs more. It is 0 only without a budget.
+    pub fn budget_runs(&self) -> usize {
+        let Some(budget) = &self.base.budget else { return 0 };
+        let targets = expected(self, budget).into_iter().filter_map(|failure| failure.targets.ok());
+        QUIET_RUNS.len() + targets.map(|targets| targets.of_seed(0).count()).sum::<usize>()
+    }
 }
 
 fn unavailable_micros(topic: &TopicBudget) -> Option<u64> {

@@ -43,7 +43,7 @@ impl Run<'_> {
 
         let (sends, vanished) = (checked.sends.take(), take(&mut checked.vanished));
         let figures = self.key_figures(&checked.promises, sends, &checked.readers, vanished, &mut measures);
-        let unchecked_bounds = self.check_bounds(figures.as_ref(), &mut checked.violations);
+        let unchecked_bounds = self.check_bounds(figures.as_ref(), &measures, &mut checked.violations);
 
         let (objectives, waits) = self.finish_objectives();
         measures.missed = objectives.iter().filter(|objective| objective.violation.is_some()).cloned().collect();
@@ -78,7 +78,12 @@ impl Run<'_> {
 
     /// Appends a violation for each figure that the scenario forbids, and for each bound of `at_most` that is exceeded.
     /// Returns a sentence for each bound for which the run has no figure.
-    fn check_bounds(&mut self, figures: Option<&KeyFigures>, violations: &mut Vec<Violation>) -> Vec<String> {
+    fn check_bounds(
+        &mut self,
+        figures: Option<&KeyFigures>,
+        measures: &Measures,
+        violations: &mut Vec<Violation>,
+    ) -> Vec<String> {
         let figures = self.of_whole_run(figures);
         let unchecked_bounds = self.kernel.observer_mut().tallies.counts.note_figures(figures);
         if let Some(figures) = figures
@@ -86,7 +91,8 @@ impl Run<'_> {
         {
             violations.extend(self.forbidden_figures(figures, violations));
         }
-        violations.extend(self.kernel.observer().tallies.counts.exceeded(self.kernel.now()));
+        let counts = &self.kernel.observer().tallies.counts;
+        violations.extend(counts.exceeded(self.kernel.now(), &measures.losses, &self.names));
         unchecked_bounds
     }
 
