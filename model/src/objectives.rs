@@ -340,13 +340,13 @@ impl Objectives {
             ClientObs::Failed { id, .. } => self.fail(at, (node, *id)),
             ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, .. } => {
                 self.begin_reading(at, node, *partition, *offset, matches!(client, ClientObs::Reset { .. }));
-                self.advance(node, *partition, *offset);
+                self.advance(at, node, *partition, *offset);
             }
             ClientObs::Polled { partition, offset, .. } => {
                 if let Some(number) = self.new_lags.known_number(&self.reader(node)) {
                     self.end_stall(at, number, *partition, *offset);
                 }
-                if self.advance(node, *partition, offset + 1) && self.needs_polls {
+                if self.advance(at, node, *partition, offset + 1) && self.needs_polls {
                     let formed = self.members.get(&node).and_then(|group| self.formed.get(group));
                     let measured_from = formed.copied().unwrap_or(Time(0));
                     let reader = self.new_lags.number(self.reader(node));
@@ -489,7 +489,7 @@ impl Objectives {
 
     /// Returns whether the reader has not been this far before. Only objectives need that.
     #[inline]
-    fn advance(&mut self, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
+    fn advance(&mut self, at: Time, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
         if !self.needs_positions {
             return false;
         }
@@ -509,6 +509,10 @@ impl Objectives {
         for topic in [None, Some(id.topic)] {
             let behind = self.behind.entry((reader.clone(), topic)).or_default();
             *behind = *behind + left(lags_from) - before.map_or(0, |before| left(before.lags_from));
+            // The reader may poll its backlog before the next record arrives.
+            if before.is_none() && left(lags_from) > 0 {
+                self.lag.add(at, *behind, Source::of_reader(reader.clone(), topic));
+            }
         }
         partition.positions.insert(reader, Progress { polled: to, lags_from });
         true

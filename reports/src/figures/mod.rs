@@ -10,6 +10,7 @@ mod cluster_records;
 pub mod data;
 pub(crate) mod excerpts;
 pub(crate) mod focus;
+mod lists;
 pub mod operations;
 pub(crate) mod reading;
 pub(crate) mod replica_rows;

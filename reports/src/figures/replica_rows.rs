@@ -7,7 +7,7 @@ use tribunal_contract::IndexedMap;
 
 use crate::ReportError;
 use crate::figures::bins::Bins;
-use crate::figures::totals::grown;
+use crate::figures::lists::grown;
 use crate::files::stored;
 use crate::text::from_cell;
 

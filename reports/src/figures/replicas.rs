@@ -7,9 +7,9 @@ use tribunal_contract::StableSort;
 
 use crate::ReportError;
 use crate::figures::bins::{Binned, Bins};
+use crate::figures::lists::grown;
 use crate::figures::operations::{Numbered, by_partition, is_internal};
 use crate::figures::replica_rows::{ReplicaName, ReplicaRows, ReplicaState, Row};
-use crate::figures::totals::grown;
 
 /// A replica over time.
 #[derive(Clone, Debug, PartialEq)]

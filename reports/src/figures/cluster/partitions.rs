@@ -9,9 +9,9 @@ use super::{Millis, millis};
 use crate::ReportError;
 use crate::figures::cluster_records::{ClusterChange, ClusterRecord, Committed};
 use crate::figures::data::Data;
+use crate::figures::lists::grown;
 use crate::figures::operations::{by_partition, is_internal};
 use crate::figures::replica_rows::{ReplicaName, ReplicaRows, ReplicaState, Row};
-use crate::figures::totals::grown;
 
 /// The samples that the replicas of the main partition may have together, and those of all other partitions.
 const MOST_SAMPLES: usize = 30_000;

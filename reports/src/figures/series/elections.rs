@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_contract::StableSort;
 
-use crate::figures::cluster::ClusterChange;
+use crate::figures::cluster_records::ClusterChange;
 use crate::figures::data::Data;
 use crate::figures::replicas::LeaderStart;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_contract::{SortedMap, StableSort};
 
 use crate::Scope;
-use crate::figures::cluster::{ClusterChange, Committed};
+use crate::figures::cluster_records::{ClusterChange, Committed};
 use crate::figures::data::Data;
 use crate::figures::operations::{by_partition, is_internal, topic_of};
 

@@ -6,8 +6,9 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
-use super::{Reader, grown};
+use super::Reader;
 use crate::figures::bins::{Binned, Bins, Widening};
+use crate::figures::lists::grown;
 
 /// The lags of all readers.
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -171,12 +171,3 @@ impl Totals {
         }
     }
 }
-
-/// The item with an index. The list grows with default items until it has it.
-pub(crate) fn grown<T: Default>(list: &mut Vec<T>, index: u32) -> &mut T {
-    let index = index as usize;
-    if list.len() <= index {
-        list.resize_with(index + 1, T::default);
-    }
-    &mut list[index]
-}

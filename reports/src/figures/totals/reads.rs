@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
 use super::lags::{Lags, Reading};
-use super::{Frame, Latencies, grown};
+use super::{Frame, Latencies};
 use crate::figures::bins::{Binned, Widening};
+use crate::figures::lists::grown;
 use crate::figures::operations::Operation;
 
 /// What receives each record once.

@@ -3,8 +3,9 @@
 use serde::{Deserialize, Serialize};
 use tribunal_contract::StableSort;
 
-use super::{Frame, grown};
+use super::Frame;
 use crate::figures::bins::{Binned, Bins};
+use crate::figures::lists::grown;
 use crate::figures::operations::{Kind, Operation, Outcome};
 
 /// The approximate largest number of operations that [`Longest`] keeps.

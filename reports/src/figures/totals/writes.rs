@@ -3,8 +3,9 @@
 use serde::{Deserialize, Serialize};
 use tribunal_contract::IndexedMap;
 
-use super::{Frame, Latencies, Tenures, grown};
+use super::{Frame, Latencies, Tenures};
 use crate::figures::bins::{Binned, Widening};
+use crate::figures::lists::grown;
 use crate::figures::operations::{Kind, Operation, Outcome};
 
 /// A partition is unavailable if it acknowledges nothing for this long, in seconds, while a record waits for it. So is a
