@@ -166,8 +166,13 @@ impl Objectives {
         let lags = self.new_lags.handle(number, id.topic);
         let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
         let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
-        let first =
-            Reading { last, next_send: None, position: offset, unpolled: VecDeque::new(), lags, longest_stall: None };
+        let mut unpolled = VecDeque::new();
+        // A group that a fault has kept from joining is behind by all that was written meanwhile.
+        if group.is_some() && !partition.readers.contains_key(&number) {
+            unpolled.extend((offset..partition.end).filter(|offset| partition.sent.get(*offset).is_some()));
+            unpolled.iter().for_each(|_| self.new_lags.raise(lags));
+        }
+        let first = Reading { last, next_send: None, position: offset, unpolled, lags, longest_stall: None };
         let reading = partition.readers.entry(number).or_insert(first);
         reading.lower_lag(offset, &mut self.new_lags);
         if is_reset {

@@ -3,8 +3,8 @@
 use super::panel::{Axis, Cell, Draw, Layer, Panel};
 use super::panels::View;
 use super::parts::{
-    BLUE, GREEN, GREY, MOST_ROWS, ORANGE, SKY, VERMILLION, YELLOW, axis, by_bin, lines, nth_line, over_time, ribbons,
-    values,
+    BLUE, GREEN, GREY, MOST_ROWS, ORANGE, SKY, VERMILLION, YELLOW, across_bins, axis, by_bin, lines, nth_line,
+    over_time, ribbons, values,
 };
 use crate::figures::data::Data;
 use crate::figures::operations::{Kind, Outcome, by_partition};
@@ -40,7 +40,8 @@ fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) 
 }
 
 fn percentages(share: &Share, data: &Data) -> Vec<(f64, f64)> {
-    by_bin(share.counts.iter().map(|(bin, counts)| (bin, 100.0 * counts.available as f64 / counts.sends as f64)), data)
+    let of_bins = share.counts.iter().map(|(bin, counts)| (bin, 100.0 * counts.available as f64 / counts.sends as f64));
+    across_bins(of_bins, data)
 }
 
 /// An axis that begins at zero unless all values are close to 100, and that leaves room above that.

@@ -30,7 +30,7 @@ fn lag(View { data, series, sums }: View<'_>) -> Panel {
         nth_line(nth, format!("{whose} (at most {})", thousands(lag.peak())), by_bin(records, data))
     };
     let mut layers = Vec::from_iter(worst.shown.iter().enumerate().map(line));
-    // With acks=0 the lines are samples, which may miss the peak that the run has measured.
+    // The lines lack the backlog of a first join that met a fault. With acks=0 they are samples, which may miss the peak.
     let drawn_peak = worst.shown.first().map(|lag| lag.peak());
     let measured_peak = series.key_figures.as_ref().and_then(|figures| figures.of(&sums.scope)?.peak_lag);
     if let (Some(drawn), Some(measured)) = (drawn_peak, measured_peak)

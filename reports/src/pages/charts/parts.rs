@@ -48,6 +48,14 @@ pub(super) fn by_bin(values: impl Iterator<Item = (usize, f64)>, data: &Data) ->
     points
 }
 
+/// Points that keep a line level across each bin, so that it does not change before the bin that has the change. A missing bin
+/// breaks the line.
+pub(super) fn across_bins(values: impl Iterator<Item = (usize, f64)>, data: &Data) -> Vec<(f64, f64)> {
+    let half_s = data.bins.width_s / 2.0;
+    let edges = |(middle_s, value): (f64, f64)| [(middle_s - half_s, value), (middle_s + half_s, value)];
+    by_bin(values, data).into_iter().flat_map(edges).collect()
+}
+
 /// A linear axis.
 pub fn axis(label: &str, from: f64, to: f64) -> Axis {
     let to = if to > from { to } else { from + 1.0 };

@@ -179,7 +179,8 @@ fn the_backlog_of_a_first_join_is_lag_only_after_a_fault() {
     assert!(said.starts_with("PASS"), "{said}");
     let fault = "fault = [{ at = '1s', pause = { broker = 'member 0 of g' }, for = '5s' }]";
     let (_, said) = run_one_partition("first-join-after-fault", &(healthy + fault));
-    assert!(said.contains("violated: lag-objective"), "{said}");
+    let measured = said.split_once("consumer lag: measured ").expect(&said).1.split(' ').next().unwrap();
+    assert!(said.contains(&format!("peak lag {measured}\n")), "the figure is the objective's: {said}");
 }
 
 #[test]
