@@ -9,7 +9,7 @@ mod waits;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{IndexedMap, NodeId, SortedMap, Span, Time, prefetch};
-use tribunal_protocol::{Str, Uuid};
+use tribunal_protocol::Str;
 
 use self::applications::Applications;
 pub use self::applications::{AppCall, AppEvent, ApplicationHarm, BlockedCall};
@@ -172,7 +172,8 @@ struct Partition {
     end: i64,
     /// The records that were sent with `acks=0`, and that the high watermark has not passed yet.
     without_offset: i64,
-    positions: SortedMap<Reader, Progress>,
+    /// The furthest position of each reader. Empty unless an objective limits the delivery latency.
+    positions: SortedMap<Reader, i64>,
     /// By the number of the reader.
     readers: SortedMap<usize, Reading>,
     sent: SendTimes,
@@ -180,15 +181,6 @@ struct Partition {
     due: SendTimes,
     /// Empty unless an objective limits the delivery latency.
     polled: Packed<FirstPoll, 4>,
-}
-
-/// How far a reader has come in a partition.
-#[derive(Clone, Copy, Debug)]
-struct Progress {
-    /// Its furthest position.
-    polled: i64,
-    /// The offset from which records count as its lag. It is never less than `polled`.
-    lags_from: i64,
 }
 
 /// A send without an outcome.
@@ -223,8 +215,6 @@ pub struct Objectives {
     applications: Applications,
     /// Whether an objective limits the delivery latency.
     needs_polls: bool,
-    /// Whether one limits that or the lag.
-    needs_positions: bool,
     /// By client, and by the number of the record within it.
     sends: IndexedMap<NodeId, SortedMap<u64, OpenSend>>,
     partitions: PartitionMap<Partition>,
@@ -235,22 +225,18 @@ pub struct Objectives {
     formed: SortedMap<Str, Time>,
     /// The groups that met a fault first. Their stalls count from it.
     interrupted: Vec<Str>,
-    /// The records that each reader is behind in one topic, and without a topic in all of them.
-    behind: IndexedMap<(Reader, Option<Uuid>), u64>,
     /// By group and partition: the last owner, and since when it has not been one.
     owners: SortedMap<Owned, (NodeId, Option<Time>)>,
     latency: Samples,
     /// A sample is 1 for an available send, and 0 for any other. The worst case has the nanoseconds of the slowest of those.
     available: Samples,
     outage: Samples,
-    lag: Samples,
     rebalance: Samples,
     stall: Samples,
     long: LongWaits,
     log: WaitLog,
     slow: Vec<SlowSend>,
-    /// Unlike `behind`, these count only the workload's records that were acknowledged since a reader began.
-    new_lags: Lags,
+    lags: Lags,
 }
 
 type Owned = (Str, (Str, i32));
@@ -262,12 +248,11 @@ impl Objectives {
         let needs_polls = objectives.iter().any(|objective| matches!(objective.measure, Measure::Delivery(_)));
         Objectives {
             needs_polls,
-            needs_positions: needs_polls || limits(Measure::Lag),
             available_within,
             stall: Samples::new(limits(Measure::Stall)),
             available: Samples::new(limits(Measure::Availability)),
             outage: Samples::new(limits(Measure::Outage)),
-            lag: Samples::new(limits(Measure::Lag)),
+            lags: Lags::new(limits(Measure::Lag)),
             rebalance: Samples::new(limits(Measure::Rebalance)),
             objectives,
             // Every run reports percentiles of its latency.
@@ -279,12 +264,10 @@ impl Objectives {
             forming: Vec::new(),
             formed: SortedMap::new(),
             interrupted: Vec::new(),
-            behind: IndexedMap::new(),
             owners: SortedMap::new(),
             long: LongWaits::default(),
             log: WaitLog::default(),
             slow: Vec::new(),
-            new_lags: Lags::default(),
         }
     }
 
@@ -333,23 +316,23 @@ impl Objectives {
                 let own = self.partitions.get_or_default(*partition);
                 match *offset {
                     ..0 => own.without_offset += 1,
-                    offset => own.raise_lag(offset, &mut self.new_lags),
+                    offset => own.raise_lag(at, offset, &mut self.lags),
                 }
                 self.grown(at, *partition, offset + 1);
             }
             ClientObs::Failed { id, .. } => self.fail(at, (node, *id)),
             ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, .. } => {
                 self.begin_reading(at, node, *partition, *offset, matches!(client, ClientObs::Reset { .. }));
-                self.advance(at, node, *partition, *offset);
+                self.advance(node, *partition, *offset);
             }
             ClientObs::Polled { partition, offset, .. } => {
-                if let Some(number) = self.new_lags.known_number(&self.reader(node)) {
+                if let Some(number) = self.lags.known_number(&self.reader(node)) {
                     self.end_stall(at, number, *partition, *offset);
                 }
-                if self.advance(at, node, *partition, offset + 1) && self.needs_polls {
+                if self.advance(node, *partition, offset + 1) {
                     let formed = self.members.get(&node).and_then(|group| self.formed.get(group));
                     let measured_from = formed.copied().unwrap_or(Time(0));
-                    let reader = self.new_lags.number(self.reader(node));
+                    let reader = self.lags.number(self.reader(node));
                     let poll = FirstPoll { offset: *offset, at, measured_from, reader };
                     self.partitions.get_or_default(*partition).polled.push(poll);
                 }
@@ -474,48 +457,24 @@ impl Objectives {
         let numbered = partition.without_offset.min(end - partition.end);
         partition.without_offset -= numbered;
         for offset in end - numbered..end {
-            partition.raise_lag(offset, &mut self.new_lags);
-        }
-        for (reader, progress) in &partition.positions {
-            let new_records = (end - partition.end.max(progress.lags_from)).max(0) as u64;
-            for topic in [None, Some(id.topic)] {
-                let behind = self.behind.entry((reader.clone(), topic)).or_default();
-                *behind += new_records;
-                self.lag.add(at, *behind, Source::of_reader(reader.clone(), topic));
-            }
+            partition.raise_lag(at, offset, &mut self.lags);
         }
         partition.end = end;
     }
 
-    /// Returns whether the reader has not been this far before. Only objectives need that.
+    /// Returns whether the reader has not been this far before. Only an objective for the delivery latency needs that.
     #[inline]
-    fn advance(&mut self, at: Time, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
-        if !self.needs_positions {
+    fn advance(&mut self, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
+        if !self.needs_polls {
             return false;
         }
         let reader = self.reader(node);
-        let has_formed = matches!(&reader, Reader::Group(group) if self.formed.contains_key(group));
-        let is_undisturbed_group = has_formed && self.applications.first_fault.is_none();
-        let partition = self.partitions.get_or_default(id);
-        let before = partition.positions.get(&reader).copied();
-        let lags_from = match before {
-            Some(before) if before.polled >= to => return false,
-            Some(before) => before.lags_from.max(to),
-            // A running group would not have the backlog that builds up during its first join.
-            None if is_undisturbed_group => partition.end.max(to),
-            None => to,
-        };
-        let left = |position: i64| (partition.end - position).max(0) as u64;
-        for topic in [None, Some(id.topic)] {
-            let behind = self.behind.entry((reader.clone(), topic)).or_default();
-            *behind = *behind + left(lags_from) - before.map_or(0, |before| left(before.lags_from));
-            // The reader may poll its backlog before the next record arrives.
-            if before.is_none() && left(lags_from) > 0 {
-                self.lag.add(at, *behind, Source::of_reader(reader.clone(), topic));
-            }
+        let positions = &mut self.partitions.get_or_default(id).positions;
+        let is_further = positions.get(&reader).copied() < Some(to);
+        if is_further {
+            positions.insert(reader, to);
         }
-        partition.positions.insert(reader, Progress { polled: to, lags_from });
-        true
+        is_further
     }
 
     /// The results. Whatever still waits counts with the time until `end`.
@@ -534,7 +493,7 @@ impl Objectives {
                 Measure::Availability => &self.available,
                 Measure::Stall => &self.stall,
                 Measure::Outage => &self.outage,
-                Measure::Lag => &self.lag,
+                Measure::Lag => self.lags.samples(),
                 Measure::Rebalance => &self.rebalance,
             };
             let waits = if objective.measure.is_of_readers() { &self.stall } else { &self.outage };
@@ -553,7 +512,7 @@ impl Objectives {
                     continue;
                 };
                 let since = due.max(poll.measured_from);
-                let source = Source::of_reading(self.new_lags.reader(poll.reader).clone(), id);
+                let source = Source::of_reading(self.lags.reader(poll.reader).clone(), id);
                 deliveries.add(since, poll.at.since(since).0, source);
             }
         }

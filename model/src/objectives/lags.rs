@@ -7,17 +7,21 @@ use super::Reader;
 use super::samples::{Samples, Source};
 
 /// The readers of a run, numbered in the order of their first positions, with their lags.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Lags {
     readers: Vec<Reader>,
     numbers: IndexedMap<Reader, usize>,
     gauges: Vec<Gauge>,
     /// The index of each gauge, by the number of its reader and its topic. Without a topic it adds up all topics.
     gauge_indexes: IndexedMap<(usize, Option<Uuid>), usize>,
+    /// Whether an objective limits the lag, and so needs `samples`.
+    is_sampled: bool,
+    samples: Samples,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug)]
 struct Gauge {
+    source: Source,
     records: u64,
     peak: u64,
 }
@@ -27,6 +31,18 @@ struct Gauge {
 pub(super) struct LagHandle([usize; 2]);
 
 impl Lags {
+    /// No readers yet. Unless it `is_sampled`, it remembers only the peaks.
+    pub(super) fn new(is_sampled: bool) -> Lags {
+        Lags {
+            readers: Vec::new(),
+            numbers: IndexedMap::new(),
+            gauges: Vec::new(),
+            gauge_indexes: IndexedMap::new(),
+            is_sampled,
+            samples: Samples::new(is_sampled),
+        }
+    }
+
     /// The number of a reader, which is added if it is new.
     pub(super) fn number(&mut self, reader: Reader) -> usize {
         let number = *self.numbers.entry(reader.clone()).or_insert(self.readers.len());
@@ -50,7 +66,10 @@ impl Lags {
     pub(super) fn handle(&mut self, reader: usize, topic: Uuid) -> LagHandle {
         LagHandle([None, Some(topic)].map(|topic| {
             let index = *self.gauge_indexes.entry((reader, topic)).or_insert(self.gauges.len());
-            self.gauges.resize(self.gauge_indexes.len(), Gauge::default());
+            if index == self.gauges.len() {
+                let source = Source::of_reader(self.readers[reader].clone(), topic);
+                self.gauges.push(Gauge { source, records: 0, peak: 0 });
+            }
             index
         }))
     }
@@ -73,11 +92,28 @@ impl Lags {
         }
     }
 
+    /// Keeps the present values of both lags for an objective. A peak is always among them if this follows each [`Lags::raise`].
+    #[inline]
+    pub(super) fn sample(&mut self, at: Time, handle: LagHandle) {
+        if !self.is_sampled {
+            return;
+        }
+        for index in handle.0 {
+            let gauge = &self.gauges[index];
+            self.samples.add(at, gauge.records, gauge.source.clone());
+        }
+    }
+
+    /// What [`Lags::sample`] has kept.
+    pub(super) fn samples(&self) -> &Samples {
+        &self.samples
+    }
+
     /// A sample for the peak of each lag. The samples have no times.
     pub(super) fn peaks(&self) -> Samples {
         let mut peaks = Samples::new(false);
-        for (&(reader, topic), &index) in self.gauge_indexes.iter() {
-            peaks.add(Time(0), self.gauges[index].peak, Source::of_reader(self.readers[reader].clone(), topic));
+        for gauge in &self.gauges {
+            peaks.add(Time(0), gauge.peak, gauge.source.clone());
         }
         peaks
     }

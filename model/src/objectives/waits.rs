@@ -139,9 +139,11 @@ impl Reading {
 
 impl Partition {
     /// A record of the workload has got this offset.
-    pub(super) fn raise_lag(&mut self, offset: i64, lags: &mut Lags) {
-        for reading in self.readers.values_mut().filter(|reading| reading.position <= offset) {
+    pub(super) fn raise_lag(&mut self, at: Time, offset: i64, lags: &mut Lags) {
+        for reading in self.readers.values_mut() {
             match reading.unpolled.binary_search(&offset) {
+                // The reader has polled the record before its acknowledgement arrived.
+                _ if offset < reading.position => {}
                 // The offset has had another record, which is lost with all that followed it. Nobody will poll those.
                 Ok(place) => reading.unpolled.drain(place + 1..).for_each(|_| lags.lower(reading.lags)),
                 Err(place) => {
@@ -149,6 +151,7 @@ impl Partition {
                     lags.raise(reading.lags);
                 }
             }
+            lags.sample(at, reading.lags);
         }
     }
 }
@@ -162,19 +165,20 @@ impl Objectives {
     pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64, is_reset: bool) {
         let reader = self.reader(node);
         let partition = self.partitions.get_or_default(id);
-        let number = self.new_lags.number(reader);
-        let lags = self.new_lags.handle(number, id.topic);
+        let number = self.lags.number(reader);
+        let lags = self.lags.handle(number, id.topic);
         let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
         let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
         let mut unpolled = VecDeque::new();
         // A group that a fault has kept from joining is behind by all that was written meanwhile.
         if group.is_some() && !partition.readers.contains_key(&number) {
             unpolled.extend((offset..partition.end).filter(|offset| partition.sent.get(*offset).is_some()));
-            unpolled.iter().for_each(|_| self.new_lags.raise(lags));
+            unpolled.iter().for_each(|_| self.lags.raise(lags));
+            self.lags.sample(at, lags);
         }
         let first = Reading { last, next_send: None, position: offset, unpolled, lags, longest_stall: None };
         let reading = partition.readers.entry(number).or_insert(first);
-        reading.lower_lag(offset, &mut self.new_lags);
+        reading.lower_lag(offset, &mut self.lags);
         if is_reset {
             reading.position = offset;
         }
@@ -184,7 +188,7 @@ impl Objectives {
     pub(super) fn end_stall(&mut self, at: Time, reader: usize, id: TopicIdPartition, offset: i64) {
         let partition = self.partitions.get_or_default(id);
         let Some(reading) = partition.readers.get_mut(&reader) else { return };
-        reading.lower_lag(offset + 1, &mut self.new_lags);
+        reading.lower_lag(offset + 1, &mut self.lags);
         let (last, next_send) = (std::mem::replace(&mut reading.last, at), reading.next_send.take());
         if !reading.is_notable(at.since(last)) {
             return;
@@ -195,7 +199,7 @@ impl Objectives {
         if reading.is_notable(stall) {
             reading.longest_stall = reading.longest_stall.max(Some(stall));
             self.long.add(WaitKind::Read, id, since, at);
-            self.stall.add(since, stall.0, Source::of_reading(self.new_lags.reader(reader).clone(), id));
+            self.stall.add(since, stall.0, Source::of_reading(self.lags.reader(reader).clone(), id));
         }
     }
 
@@ -244,7 +248,7 @@ impl Objectives {
 
     /// A function that gives the figures of any topic or group. [`Objectives::waits`] must have ended the open sends.
     pub fn figures(&self, names: &Names) -> impl Fn(&Focus) -> WaitFigures {
-        let peak_lags = self.new_lags.peaks();
+        let peak_lags = self.lags.peaks();
         move |focus| {
             let mut latencies = Vec::from_iter(self.latency.select(focus, names).iter().map(|sample| sample.value));
             let available = self.available.select(focus, names);

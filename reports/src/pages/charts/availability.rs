@@ -26,7 +26,7 @@ fn over_all_partitions(View { data, sums, .. }: View<'_>, topics: &Worst<Sums>) 
         let [_, topic_name] = topic.scope.columns();
         layers.push(nth_line(nth, name(topic_name, &topic.sends), percentages(&topic.sends, data)));
     }
-    let (whose, colour) = if layers.is_empty() { ("whole run", BLUE) } else { ("all topics", GREY) };
+    let (whose, colour) = if layers.is_empty() { ("all sends", BLUE) } else { ("all topics", GREY) };
     layers.push(Layer {
         name: name(whose, &sums.sends),
         colour,

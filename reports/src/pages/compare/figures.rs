@@ -176,7 +176,7 @@ impl Fault {
     fn of(record: &FaultRecord) -> Fault {
         Fault {
             kind: record.kind.clone(),
-            title: crate::words::spell_brokers(&record.written_title(), &[]),
+            title: record.name.clone().unwrap_or_else(|| crate::words::spell_brokers(&record.written_title(), &[])),
             from_s: record.began_s,
             to_s: record.ended_s.unwrap_or(record.began_s),
         }

@@ -23,7 +23,12 @@ pub(super) fn parts(series: &Series, parts: &[Part]) -> Html {
     let Some(run) = series.key_figures.as_ref().filter(|_| series.has_distinct_parts()) else { return Html::default() };
     let mut measured = Vec::new();
     for scope in &series.parts {
-        measured.extend(run.of(scope).map(|figures| (scope, figures.into_owned())));
+        match run.of(scope) {
+            Some(figures) => measured.push((scope, figures.into_owned())),
+            // A topic that no client uses has no figures, but its partitions may have suffered.
+            None if !scope.is_group() && !run.topics.is_empty() => measured.push((scope, KeyFigures::default())),
+            None => {}
+        }
     }
     html! {
         @for same_kind in measured.chunk_by(|(a, _), (b, _)| a.is_group() == b.is_group()) {

@@ -85,8 +85,9 @@ fn save_charts(excerpt: &Excerpt, runs: &[PathBuf], args: &ReportArgs) -> Exit {
             Err(mistake) => return complain(&Wrong::usage(mistake), args.output),
         };
         // The standard output has only the path, for scripts.
-        if let Some(figures) = saved.figures {
-            note(format!("{}, over the whole run: {figures}", excerpt.scope));
+        match saved.figures {
+            Some(figures) => note(format!("{}, over the whole run: {figures}", excerpt.scope)),
+            None => note(format!("{}: the run has measured no client of it, so it has no figures", excerpt.scope)),
         }
         say_written(&saved.folder, args.output);
     }
