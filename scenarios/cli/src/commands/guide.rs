@@ -21,8 +21,8 @@ const OTHER_OPTIONS: [&str; 10] = [
     "security-opt",
     "time",
 ];
-/// The tables of a scenario whose keys are not Tribunal's.
-const OPEN_TABLES: [&str; 4] = ["assignment", "env", "settings", "upgrade_features"];
+/// The tables of a scenario whose keys are names of other things, such as topics, Kafka's settings or a drill's failures.
+const OPEN_TABLES: [&str; 5] = ["assignment", "env", "failures", "settings", "upgrade_features"];
 /// The pages whose Rust blocks are doctests, each with the file that includes it.
 const DOCTESTS: [(&str, &str); 3] = [
     ("docs/local-brokers.md", "scenarios/cli/src/lib.rs"),
