@@ -84,7 +84,7 @@ def test_a_link_restores_the_view(chromium: WebDriver, folders: dict[str, Path])
     page.find_element(By.CSS_SELECTOR, ".cause button").click()
     page.find_element(By.CSS_SELECTOR, "#lanes-partition option").click()
     page.find_element(By.ID, "lanes").send_keys("+")
-    page.find_element(By.CSS_SELECTOR, ".legend button").click()
+    next(button for button in page.find_elements(By.CSS_SELECTOR, ".legend button") if button.is_displayed()).click()
     wait(lambda: "hide=" in page.current_url)
     view = "const { at, partition, now, hidden } = [...Zoomable.all][0].view; return [at, partition, now.map((n) => n.toFixed(4)), [...hidden]]"
     link, before = page.current_url, (page.execute_script(view), page.execute_script(ROWS))

@@ -121,9 +121,12 @@ def test_csv_files_have_units_in_their_headers(held):
     folder = exported(held, "csv")
     import pathlib
     files = sorted(path.name for path in pathlib.Path(folder).iterdir())
-    assert len(files) == 17, files
+    assert len(files) == 24, files
     for path in pathlib.Path(folder).iterdir():
         header = path.read_text().splitlines()[0].split(",")
+        if path.name == "figures.csv":
+            # It has a row for each figure, whose name has the unit.
+            header = [line.split(",")[2] for line in path.read_text().splitlines()]
         assert any(name.endswith(("_s", "_ms")) for name in header), (path.name, header)
 
 
