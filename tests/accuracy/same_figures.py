@@ -126,15 +126,15 @@ def of_run(folder: Path) -> Iterator[Shown]:
     send = next((row for row in all_rows if row.get("operation") == "send" and "p99" in row), {})
     yield from (("the table of latency", f"send_{name}_s", send.get(name)) for name in ("p50", "p99", "max"))
     yield "the table of latency", "timed", send.get("count", 0)
-    yield "the page's text", "availability", next(iter(re.findall(r"<strong>([\d.]+ %)</strong> of all sends", page)), None)
+    yield "the page's text", "availability", next(iter(re.findall(r"<strong>([\d.]+%)</strong> of the sends", page)), None)
     longest = [row["longest"] for row in all_rows if row.get("longest", "–") != "–"]
     yield "the table of partitions", "long_outage_s", max(longest, key=lambda text: float(text.split()[0]), default=None)
-    cells = [cell["to"] - cell["from"] for cell in panels.get("availability", {"cells": []})["cells"] if cell["written"]]
-    yield "the chart of availability", "long_outage_s", max(cells, default=None)
+    cells = [cell["to"] - cell["from"] for cell in panels.get("outages", {"cells": []})["cells"] if cell["shows_text"]]
+    yield "the chart of outages", "long_outage_s", max(cells, default=None)
     peaks = [ms / 1e3 for layer in panels.get("quantiles", {"layers": []})["layers"] if layer["name"] == "max" for ms in layer["points"][1::2] if ms]
     yield "the chart of percentiles", "send_max_s", max(peaks, default=None)
     yield "unavailable.csv", "long_outage_s", max((float(row["length_s"]) for row in rows(folder / "csv/unavailable.csv")), default=None)
-    bins = rows(folder / "csv/latency.csv")
+    bins = [row for row in rows(folder / "csv/latency.csv") if row["of"] == "all"]
     yield "latency.csv", "send_max_s", max((float(row["max_ms"]) / 1e3 for row in bins), default=None)
     yield "latency.csv", "timed", sum(int(row["sends"]) for row in bins)
     shares = [row for row in rows(folder / "csv/availability.csv") if row["of"] == "all"]
